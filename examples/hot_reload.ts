@@ -1,5 +1,5 @@
 /**
- * Stops the previous relay and consumers on each reload of `bun --hot`. See docs/installation.md#hot-reload.
+ * Replaces the relay and consumers whenever a dev server reloads this module. See docs/operations/relay.md#hot-reload.
  * @module
  */
 import process from "node:process";
@@ -7,22 +7,26 @@ import postgres from "postgres";
 import { createOutbox, runRelay } from "@owed/outbox";
 import { postgresStorage } from "@owed/outbox/postgres";
 
-export const outbox = createOutbox({
-  storage: postgresStorage(process.env.DATABASE_URL, { driver: postgres }),
-  receivers: [],
-});
-const stop = new AbortController();
-const options = { signal: stop.signal, waitForDatabase: true };
-const workers = [
-  runRelay(outbox, options).catch(console.error),
-  // runConsumer(billing, subscription, options).catch(console.error),
-];
+const storage = postgresStorage(process.env.DATABASE_URL, { driver: postgres });
+export const outbox = createOutbox({ storage, receivers: [] });
 
-const hot = globalThis as { stopWorkers?: () => Promise<void> };
-const stopPrevious = hot.stopWorkers;
-hot.stopWorkers = async () => {
-  stop.abort(); // closing the outbox would not stop its consumers
-  await Promise.all(workers);
-  await outbox.close();
-};
-await stopPrevious?.();
+const shared = globalThis as { workers?: { stop: AbortController; done: Promise<unknown> } };
+
+export function startWorkers(): void {
+  const stop = new AbortController();
+  const options = { signal: stop.signal, waitForDatabase: true };
+  const done = Promise.all([
+    stopWorkers(),
+    runRelay(outbox, options).catch(console.error),
+    // runConsumer(billing, subscription, options).catch(console.error),
+  ]);
+  shared.workers = { stop, done };
+}
+
+export async function stopWorkers(): Promise<void> {
+  shared.workers?.stop.abort();
+  await shared.workers?.done;
+}
+
+// After a reload, take over from the workers that run the old code.
+if (shared.workers?.stop.signal.aborted === false) startWorkers();

@@ -1,6 +1,9 @@
 /**
  * Warns of relays and consumers that outlive a reload under `bun --hot`. Each reload evaluates the library again, so a
  * worker of another copy of the same version is from another load. Workers of one load never cause the warning.
+ *
+ * Vite and Next.js can reload an application without the library. That leaves a second outbox with the same database
+ * and receivers, as a factory or a test also does, so a warning there would be a guess.
  * @module
  */
 import process from "node:process";
@@ -37,7 +40,7 @@ export function trackAcrossReloads(name: string, stop: AbortSignal): Disposable 
     state.hasWarned = true;
     log.warn(
       "{worker} from before the hot reload is still running the old code. Restart with --watch instead of --hot, or " +
-        'stop the previous workers on each reload: see "Hot reload" in docs/installation.md',
+        'stop the previous workers on each reload: see "Hot reload" in docs/operations/relay.md',
       { worker: stale.name },
     );
   });

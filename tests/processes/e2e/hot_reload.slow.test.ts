@@ -15,7 +15,7 @@ const RECIPE = readText("examples/hot_reload.ts");
 /** The documented recipe with these workers. It writes to stderr, which keeps its lines in order with the warning. */
 function program(recipe: string, workers: readonly string[], load: number): string {
   const started = workers.map((worker) => `${worker}.then(() => console.error("stopped ${load}"))`);
-  const body = recipe.replace(/const workers = \[[^\]]+\]/, `const workers = [${started}]`)
+  const body = recipe.replace("runRelay(outbox, options).catch(console.error)", started.join())
     .replace('"@owed/outbox"', pathTo("mod.ts"))
     .replace('"@owed/outbox/postgres"', pathTo("src/storage/postgres/mod.ts"))
     .replace('"postgres"', pathTo("node_modules/postgres/src/index.js"));
@@ -26,6 +26,7 @@ function program(recipe: string, workers: readonly string[], load: number): stri
     import { startTimer } from ${pathTo("src/util/shared_timer.ts")};
     const handlers = { placed: handle(event("placed"), () => {}) };
     ${body}
+    if (${load} === 1) startWorkers();
     await new Promise(setImmediate);
     await new Promise((resolve) => startTimer(OVERLAP_MS, resolve));
     console.error("loaded ${load}");`;
@@ -61,7 +62,7 @@ const CONSUMER = 'runConsumer(consumer("billing", { outbox, handlers }), inProce
 describe("bun --hot", () => {
   for (const [name, worker] of [["a relay", RELAY], ['consumer "billing"', CONSUMER]] as const) {
     it(`warns once that ${name} runs old code, but not of two workers of one load`, async () => {
-      const lines = await reloadTwice(RECIPE.replace("await stopPrevious?.();", ""), [worker, worker]);
+      const lines = await reloadTwice(RECIPE.replace("stopWorkers(),", ""), [worker, worker]);
       assert.deepEqual(lines, ["loaded 1", name, "loaded 2", "loaded 3"]);
     });
   }
