@@ -112,6 +112,14 @@ export function accounts(storage: Storage, work: (id: unknown, ctx: DeliveryCont
   return createOutbox({ storage, receivers, app: "accounts", settings: { prune: false } });
 }
 
+export const EntryPosted = event("entry.posted", { schema, key: ({ id }) => `entry-${id}` });
+
+/** A seventh application, with the dismissed deliveries and declarations of 0.6.0. It keeps events for 55 years. */
+export function ledger(storage: Storage, work: (entry: Order) => void = () => {}): Outbox {
+  const receivers = [receiver(EntryPosted, "controlled.book", work, { ordered: true, onDead: "continue" })];
+  return createOutbox({ storage, receivers, app: "ledger", settings: { prune: false, retention: { days: 20_000 } } });
+}
+
 /** A consumer that ranks messages by order id. */
 export function billing(outbox: Outbox, work: (order: Order, ctx: ConsumerContext) => void = () => {}): Consumer {
   return consumer("billing", {

@@ -117,6 +117,19 @@ const ADDED_IN_0_4 = [
   "erase APP --key offer-2 --dry-run --json",
   "erase APP --key offer-2 --include-caused --yes --json",
 ];
+/** Those that 0.6.0 added. They run first, and change only the deliveries of another application. */
+const ADDED_IN_0_6 = [
+  "migrate APP --wait-for-database",
+  "cancel APP --reason test --key customer-7 --dry-run --json",
+  "replay APP --status dead --receiver dead --fingerprint FINGERPRINT --since 2020-01-01 --dry-run --json",
+  `dismiss APP --reason test --receiver dead --delivery-id DELIVERY --fingerprint FINGERPRINT --limit 1 ${CHANGE}`,
+  "dismiss APP --reason test --status orphaned --target eu --dry-run --json",
+  "dismiss APP --reason test --delivery-id 1000 --dry-run --json",
+  "dismiss APP --reason test --yes --json",
+  "dismiss --reason test --status dead --receiver controlled.book --yes --json",
+];
+/** Since 0.6.0. It delivers, so it runs last. */
+const WAITING_RELAY = "run APP --passes 1 --port 0 --wait-for-database --json";
 /** Those for named outboxes, since 0.4.0. */
 const SEVERAL_COMMANDS = [
   "migrate SEVERAL_APP",
@@ -150,6 +163,8 @@ const DASHBOARD_PAGES = [
   "replayDeliveries&delivery=1",
   "pauseTarget&receiver=scheduled&target=eu",
   "resumeTarget&receiver=scheduled&target=eu",
+  "dismiss&receiver=dead&status=dead",
+  "dismiss&receiver=orphaned&status=orphaned",
 ];
 const TOKEN = "compatibility-test-token-0123456789";
 
@@ -157,6 +172,10 @@ export async function observeCli(release: Release): Promise<Observations> {
   const commands = isSince(release, "0.2.0") ? [...ADDED_IN_0_2, ...COMMANDS, ...DASHBOARD_COMMANDS] : [...COMMANDS];
   if (isSince(release, "0.3.0")) commands.unshift(...ADDED_IN_0_3);
   if (isSince(release, "0.4.0")) commands.unshift(...ADDED_IN_0_4);
+  if (isSince(release, "0.6.0")) {
+    commands.unshift(...ADDED_IN_0_6);
+    commands.push(WAITING_RELAY);
+  }
   await using database = await releasedDatabase(release, "libsql");
   await using outbox = app.outbox(openStorage("libsql", database.url));
   await outbox.storage.migrate();
@@ -240,6 +259,12 @@ export async function observeHttp(release: Release): Promise<Observations> {
   } finally {
     stop.abort();
     await running;
+  }
+  if (isSince(release, "0.6.0")) {
+    await assert.rejects(runRelay(outbox, { concurrency: 0 }), RangeError);
+    for (const path of ["/livez", "/readyz"]) {
+      observed[`after a relay's error: GET ${path}`] = await answerOf(http, "GET", path, false);
+    }
   }
   return isSince(release, "0.4.0") ? { ...observed, ...await observeSeveral(database.url) } : observed;
 }

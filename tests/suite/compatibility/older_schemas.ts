@@ -17,7 +17,7 @@ import {
 import * as app from "./app.ts";
 import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
 
-/** MySQL has had only one schema. */
+/** Every schema of MySQL can record an outcome. */
 export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
   describe(`code deployed before migrate, on ${backend}`, () => {
     it("fires, and every way to deliver fails before it runs a handler", async () => {

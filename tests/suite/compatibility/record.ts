@@ -9,6 +9,7 @@ import {
   deliverOne,
   deliverPending,
   discardMessages,
+  dismissDeliveries,
   erase,
   fire,
   pause,
@@ -20,6 +21,7 @@ import {
   type Storage,
 } from "@owed/outbox";
 import { inProcessBroker } from "@owed/outbox/testing";
+import { coreOf } from "../../../src/core.ts";
 import { instantOf } from "../../../src/util/instant.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
@@ -85,6 +87,7 @@ async function populate(storage: Storage): Promise<void> {
 
   // Before the erasure below, which pruning must not finish.
   await populateOffers(storage);
+  await populateLedger(storage);
 
   await using tenants = app.tenants(storage, () => failAs("dead"));
   for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
@@ -134,6 +137,20 @@ async function populateOffers(storage: Storage): Promise<void> {
   );
   assert.deepEqual(await deliverPending(offers, { workerId: "old-relay", limit: 1 }), { succeeded: 1 });
   await pruneEvents(offers, { olderThan: { days: 20_000 } });
+}
+
+/** Leaves a dismissed delivery, a dead one, and the application's declarations. Its outbox stays open too. */
+async function populateLedger(storage: Storage): Promise<void> {
+  const ledger = app.ledger(storage, () => failAs("dead"));
+  for (const id of [1, 2]) await ledger.transaction((tx) => fire(tx, app.EntryPosted({ id, note: "" })));
+  assert.deepEqual(await deliverPending(ledger, { workerId: "old-relay" }), { dead: 2 });
+  const [first] = await storage.findDeliveries({ receiverKey: "controlled.book" });
+  assert.deepEqual(await dismissDeliveries(ledger, { deliveryIds: [first!.id], reason: app.NOTE }), { dismissed: 1 });
+  const { applications } = coreOf(ledger, "read the declarations").storage;
+  await waitFor(
+    async () => (await applications.declarations()).filter((row) => row.app === "ledger").length === 3,
+    { what: "the declarations of two roles and an ordered receiver" },
+  );
 }
 
 /** Leaves two undelivered events with large integers: one that the intake accepted, and one from TypeScript. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  deadDeliveries,
   deliverOne,
   deliverPending,
   drainOutbox,
@@ -14,6 +15,7 @@ import {
   pruneEvents,
   receiveMessage,
   reconcileMessages,
+  replayDeliveries,
   replayEvents,
   replayMessages,
   requeueDead,
@@ -255,6 +257,40 @@ export function describeStoredData(release: Release, backend: Backend): void {
       const response = await createHealthApp(outbox, { timeout: { minutes: 1 } }).request("/metrics");
       assert.match(await response.text(), /^owed_serving_relays\{receiver="controlled.hooks",lane="default"\} 1$/m);
     });
+
+    if (isSince(release, "0.6.0")) {
+      it("keeps a dismissed delivery's error and reason, does not requeue it, and can replay it", async () => {
+        await using database = await releasedDatabase(release, backend);
+        const booked: number[] = [];
+        await using outbox = app.ledger(openStorage(backend, database.url), ({ id }) => void booked.push(id));
+        await outbox.storage.migrate();
+        const receivers = ["controlled.book"];
+        const [dismissed, dead] = await outbox.storage.findDeliveries({ receiverKey: "controlled.book" });
+        assert.deepEqual([dismissed!.status, dismissed!.attempts], ["cancelled", 1]);
+        assert.equal(dismissed!.lastError, `${dead!.lastError}\nDismissed: ${app.NOTE}`);
+        const { fingerprint } = (await deadDeliveries(outbox, { receivers }))[0]!;
+
+        await requeueDead(outbox, { receivers });
+        await deliverPending(outbox);
+        assert.deepEqual(booked, [2]);
+        await replayDeliveries(outbox, { receivers, status: "cancelled", fingerprint });
+        await deliverPending(outbox);
+        assert.deepEqual(booked, [2, 1]);
+      });
+
+      it("prunes another application's events by the retention and ordering that it declared", async () => {
+        await using database = await releasedDatabase(release, backend);
+        await using outbox = app.offers(openStorage(backend, database.url));
+        await outbox.storage.migrate();
+        const remainingAt = async (date: string) => {
+          await pruneEvents(outbox, { now: new Date(date) });
+          return (await outbox.storage.findDeliveries({ receiverKey: "controlled.book" })).map(({ status }) => status);
+        };
+        assert.deepEqual(await remainingAt("2060-01-01"), ["cancelled", "dead"]);
+        // Without the declarations, the retention would be unknown, and the dead delivery might block its key.
+        assert.deepEqual(await remainingAt("2099-01-01"), []);
+      });
+    }
 
     if (backend !== "postgres") return;
 
