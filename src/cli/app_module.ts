@@ -2,7 +2,7 @@
 import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
 import type { Storage } from "../storage/storage.ts";
 import { warnOfUnloadedUrl } from "./env_files.ts";
-import { importAdvice } from "./import_app.ts";
+import { ModuleLoadError } from "./load_advice.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
@@ -22,22 +22,19 @@ interface Exports {
 }
 
 /**
- * @param adviceFor returns the end of the message for a module that does not load
+ * @param remedy replaces the usual advice for a module that does not load
  * @throws {Error} if the module throws, or exports no application
  */
-export async function loadModule(
-  load: () => Promise<unknown>,
-  name: string,
-  adviceFor: (error: unknown) => string = importAdvice,
-): Promise<AppModule> {
+export async function loadModule(load: () => Promise<unknown>, name: string, remedy?: string): Promise<AppModule> {
   let loaded: unknown;
   try {
     loaded = await load();
-  } catch (error) {
+  } catch (cause) {
     warnOfUnloadedUrl();
-    throw new Error(`Cannot load the application "${name}": its module does not load${adviceFor(error)}`, {
-      cause: error,
-    });
+    const message = `Cannot load the application "${name}": its module does not load`;
+    throw remedy === undefined
+      ? new ModuleLoadError(message, { cause })
+      : new Error(`${message}; ${remedy}`, { cause });
   }
   // An entry point's `load` may pick the export itself.
   if (isOutboxOrFunction(loaded)) return { exported: loaded };

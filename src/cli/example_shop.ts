@@ -24,8 +24,7 @@ const RECHECK_MS = 5000;
 /** @throws {Error} if the shop does not load. A copy installed from Git has the shop, but not its dependencies. */
 export async function loadExampleShop(name: string): Promise<AppModule> {
   const url = exampleShopUrl();
-  const advice = "; name the module that exports your outbox, as ./outbox.ts";
-  return await loadModule(() => importApp(url), name, () => advice);
+  return await loadModule(() => importApp(url), name, "name the module that exports your outbox, as ./outbox.ts");
 }
 
 /** @throws {UsageError} if this copy of the library has no examples */

@@ -4,6 +4,7 @@ import { logger } from "../util/log.ts";
 import { isError, isInstance } from "../util/realm.ts";
 import { withConnectionAdvice } from "./connection_advice.ts";
 import { exitCodeOf } from "./exit_codes.ts";
+import { loadAdvice, ModuleLoadError } from "./load_advice.ts";
 import { errorLineOf, printNotice } from "./output.ts";
 import { redactSecrets } from "./secrets.ts";
 import { currentOutboxName } from "../util/outbox_name.ts";
@@ -12,7 +13,8 @@ import { currentOutboxName } from "../util/outbox_name.ts";
 export function reportFailure(thrown: unknown): number {
   const error = withConnectionAdvice(thrown);
   const name = currentOutboxName();
-  printNotice(`owed: ${name === undefined ? "" : `[${name}] `}${formatError(error)}`);
+  const advice = error instanceof ModuleLoadError ? `. ${loadAdvice(error.cause)}` : "";
+  printNotice(`owed: ${name === undefined ? "" : `[${name}] `}${formatError(error)}${advice}`);
   const stack = stackOf(error);
   if (stack !== undefined) logger(["cli"]).debug("{stack}", { stack: redactSecrets(stack) });
   return exitCodeOf(error);

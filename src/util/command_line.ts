@@ -15,7 +15,15 @@ export interface Invocation {
 }
 
 /** The commands that cannot work from the tables alone. */
-const NEED_DECLARATIONS = ["run", "replay", "backfill", "unblock", "quiet", "check", "catalogue"];
+export const NEED_DECLARATIONS: readonly string[] = [
+  "run",
+  "replay",
+  "backfill",
+  "unblock",
+  "quiet",
+  "check",
+  "catalogue",
+];
 
 let invocation: Invocation = { module: MODULE_PLACEHOLDER, hasDeclarations: true, envFiles: [] };
 

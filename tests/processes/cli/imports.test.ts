@@ -14,11 +14,20 @@ for (const path of ["db.ts", "db/index.ts", "mail/index.ts", "typed.ts", "both.j
   writeFileSync(join(folder, path), `export default "${path}";`);
 }
 
-function run(source: string): Promise<Ended> {
+const FRAMEWORK_CODE: Record<string, string> = {
+  ...Object.fromEntries(
+    ["$env/dynamic/private", "astro:env/server", "cloudflare:workers", "virtual:config", "#imports", "server-only"]
+      .map((name) => [name, `import "${name}";`]),
+  ),
+  "import.meta.env": "import.meta.env.BASE_URL.trim();",
+  "an automatic import": "useRuntimeConfig();",
+};
+
+function run(source: string, ...flags: string[]): Promise<Ended> {
   const path = join(folder, `${crypto.randomUUID()}.ts`);
   const outbox = `export const outbox = async (storage) => createOutbox({ storage, receivers: await receivers() });`;
   writeFileSync(path, `import { createOutbox } from "../../mod.ts"; let receivers = () => []; ${source}\n${outbox}`);
-  return relay(["migrate", path]);
+  return relay(["migrate", path, ...flags]);
 }
 
 describe("the application's imports", () => {
@@ -36,8 +45,25 @@ describe("the application's imports", () => {
   });
 
   it("names the remedy for a path alias", async () => {
-    const remedy = { node: /path aliases.*npx bun run --bun owed/, deno: /"imports": \{ "@\/"/, bun: /@\/lib/ };
+    const remedy = { node: /alias.*npx bun run --bun owed/, deno: /"imports": \{ "@\/"/, bun: /@\/lib/ };
     assert.match((await run(`import "@/lib/db";`)).stderr, remedy[thisRuntime]);
+  });
+
+  for (const [name, source] of Object.entries(FRAMEWORK_CODE)) {
+    it(`names the cause, the remedy and the commands without a module for ${name}`, async () => {
+      const { code, stderr } = await run(source);
+      assert.equal(code, 1);
+      assert.match(stderr, /^owed: .*does not load \(.+\)\. .*read process\.env, or call runRelay.*cli\.md$/);
+      assert.match(stderr, /DATABASE_URL.*OWED_SCHEMA or OWED_PREFIX.*no module for: migrate, status/);
+    });
+  }
+
+  it("loads a module that reads process.env instead, with the framework's environment file", async () => {
+    const envFile = join(folder, ".env.local");
+    writeFileSync(envFile, "MAIL_URL=smtp://127.0.0.1\n");
+    const { code, stdout, stderr } = await run("console.log(process.env.MAIL_URL);", "--env-file", envFile);
+    assert.equal(code, 0, stderr);
+    assert.match(stdout, /^smtp:\/\/127\.0\.0\.1$/m);
   });
 
   it("names the remedy for a decorator", { skip: thisRuntime !== "node" }, async () => {
@@ -52,11 +78,11 @@ describe("the application's imports", () => {
     ) {
       const path = join(folder, "commonjs", name);
       writeFileSync(path, source);
-      assert.match((await relay(["migrate", path])).stderr, /does not load; set "type": "module" in package\.json/);
+      assert.match((await relay(["migrate", path])).stderr, /\)\. Set "type": "module" in package\.json/);
     }
   });
 
-  it("reports a missing file as it was written, without advice", async () => {
+  it("reports a missing file as it was written", async () => {
     const { code, stderr } = await run(`import "./nowhere";`);
     assert.equal(code, 1);
     assert.match(stderr, /its module does not load \(.*\/nowhere['"]/);

@@ -46,7 +46,7 @@ describe("an entry point that loads its application", () => {
 
   it("reports a module that throws on one line", async () => {
     const { code, stderr } = await run(["status"], { form: "load that throws" });
-    assert.match(stderr, /^owed: Cannot load the application .*\(the mail server is not configured\)$/);
+    assert.match(stderr, /^owed: Cannot load the application .*\(the mail server is not configured\)\. .*$/);
     assert.equal(code, 1);
   });
 
