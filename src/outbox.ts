@@ -18,7 +18,7 @@ import { joinTransactions } from "./firing/joining.ts";
 import { ownTransaction } from "./firing/own_transaction.ts";
 import type { FiringSource } from "./firing/transaction.ts";
 import { Waker } from "./firing/waker.ts";
-import { successRecorder } from "./maintenance/last_successes.ts";
+import { recordSuccess } from "./maintenance/last_successes.ts";
 import { upkeepOf } from "./maintenance/tasks.ts";
 import type { Upkeep } from "./maintenance/upkeep.ts";
 import { Observers } from "./util/observers.ts";
@@ -27,6 +27,7 @@ import { DatabaseCheck } from "./storage/database_check.ts";
 import type { Storage } from "./storage/storage.ts";
 import { Liveness } from "./util/liveness.ts";
 import { requireOutboxName, withOutboxName } from "./util/outbox_name.ts";
+import { stateOf } from "./util/resettable_state.ts";
 
 const OPTIONS = [
   "name",
@@ -117,15 +118,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   requireCallable(aroundDelivery, "build the outbox", "aroundDelivery");
   requireCallable(traceContext, "build the outbox", "traceContext");
   requireTasks(registry, tasks);
-  const announcement = { app, release, receivers: registry.durableKeys };
-  const declarant = {
-    registry,
-    settings: resolved,
-    isRetentionSet: settings.retention !== undefined,
-    identity: { app, release },
-  };
-  const declarer = new Declarer({ ...declarant, storage, clock });
-  const announcer = new Announcer(storage, announcement, resolved.orphanAfterMs, clock, declarer);
+  const announcer = (): Announcer => stateOf(core as Core, createAnnouncer);
   const background = new Set<Promise<void>>();
   const housekeeping = new Set<Promise<void>>();
   const trackWrite = (writing: Promise<unknown> | undefined): void => {
@@ -141,7 +134,10 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   const core: Core<Client> = {
     name,
     storage,
-    ...declarant,
+    registry,
+    settings: resolved,
+    isRetentionSet: settings.retention !== undefined,
+    identity: { app, release },
     fairLanes: fairLanesOf(options.lanes, registry.receivers.values()),
     clock,
     observers,
@@ -151,11 +147,11 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     wake: () => resolved.wake === "notify" && waker.wake(),
     eager: (eventIds, keys) => claimEager(core as Core, eventIds, keys),
     prepareEager: hasEager ? () => prepareEager(core as Core) : undefined,
-    announce: () => announcer.announce(background),
-    announcingForMs: () => announcer.announcingForMs,
-    announceIfDue: () => trackWrite(announcer.announceIfDue("fires")),
-    startUpkeep: () => trackWrite(announceAndRunUpkeep(announcer, upkeep)),
-    rememberSuccess: successRecorder({ storage, clock }, trackWrite),
+    announce: () => announcer().announce(background),
+    announcingForMs: () => announcer().announcingForMs,
+    announceIfDue: () => trackWrite(announcer().announceIfDue("fires")),
+    startUpkeep: () => trackWrite(announceAndRunUpkeep(announcer(), stateOf(core as Core, createUpkeep))),
+    rememberSuccess: (receiverKey) => trackWrite(recordSuccess(core as Core, receiverKey)),
     traceContext: () => traceText(traceContext),
     aroundDelivery,
     tasks,
@@ -163,8 +159,17 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     housekeeping,
     closing: closing.signal,
   };
-  const upkeep = upkeepOf(core, "delivery", closing.signal);
   return new BoundOutbox(options.storage, core, waker, closing);
+}
+
+function createAnnouncer(core: Core): Announcer {
+  const { storage, identity, registry, settings, clock } = core;
+  const announcement = { ...identity, receivers: registry.durableKeys };
+  return new Announcer(storage, announcement, settings.orphanAfterMs, clock, new Declarer(core));
+}
+
+function createUpkeep(core: Core): Upkeep {
+  return upkeepOf(core, "delivery", core.closing);
 }
 
 // One after the other, so that both use one connection, and only one waits out an outage.

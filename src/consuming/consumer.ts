@@ -9,6 +9,7 @@ import { type ConsumerOptions, type ConsumerPolicy, policyOf, rejectUnusedSettin
 import { DatabaseCheck } from "../storage/database_check.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { otherCopyHint } from "../util/copies.ts";
+import { stateOf } from "../util/resettable_state.ts";
 
 const OPTIONS = [
   "storage",
@@ -47,12 +48,9 @@ export class BoundConsumer<Client = unknown> {
   readonly core: Core | undefined;
   readonly clock: Clock;
   readonly databaseCheck: DatabaseCheck;
-  readonly versionSkew: VersionSkew;
   readonly settings: ResolvedSettings;
   readonly policy: ConsumerPolicy;
   readonly handlers: ReadonlyMap<string, MessageHandler>;
-  /** The topics for which it has warned of a rounded decimal. */
-  readonly roundedTopics: Set<string> = new Set();
 
   constructor(name: string, options: ConsumerOptions<Client>) {
     this.name = name;
@@ -65,9 +63,25 @@ export class BoundConsumer<Client = unknown> {
     this.handlers = handlersOf(name, (options as ConsumerOptions).handlers);
     this.topics = Object.freeze([...this.handlers.keys()]);
     this.databaseCheck = new DatabaseCheck(this.storage, "consumer");
-    this.versionSkew = new VersionSkew(this.clock, this.settings.orphanAfterMs);
     Object.freeze(this);
   }
+
+  get versionSkew(): VersionSkew {
+    return stateOf(this, createVersionSkew);
+  }
+
+  /** The topics for which it has warned of a rounded decimal. */
+  get roundedTopics(): Set<string> {
+    return stateOf(this, createRoundedTopics);
+  }
+}
+
+function createVersionSkew({ clock, settings }: Pick<BoundConsumer, "clock" | "settings">): VersionSkew {
+  return new VersionSkew(clock, settings.orphanAfterMs);
+}
+
+function createRoundedTopics(): Set<string> {
+  return new Set();
 }
 
 /**

@@ -122,7 +122,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     ...request,
     within,
     concurrency: clampedConcurrency(core.storage, request.concurrency),
-    receivers: receiversOf(core, lane),
+    receivers: request.receivers ?? receiversOf(core, lane),
     exhaustive: true,
     // A single claim must take as many rows as the caller asked for, oldest first.
     ...once && { maxBytes: Infinity, claimsInDueOrder: true },

@@ -1,10 +1,16 @@
 import { type InstantLike, instantOf } from "../util/instant.ts";
-import { coreOf, type Outbox } from "../core.ts";
+import type { Core, Outbox } from "../core.ts";
+import type { Tx } from "../declaration/context.ts";
+import { type DeliveryTarget, deliveryTarget } from "../firing/target.ts";
 import { commitWatcherOf } from "../firing/commit_watcher.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { deliverDue } from "./deliver_pending.ts";
 import { workerName } from "../util/worker_name.ts";
+import { isShown, writeRecord } from "../util/console_log.ts";
+import { isFirstTime } from "../util/once.ts";
+import { hasSimulatedTransactions } from "../util/simulated_transactions.ts";
+import { isTest } from "../util/test_mode.ts";
 
 /** Options of {@linkcode drainOutbox}. */
 export interface DrainOutboxOptions {
@@ -24,7 +30,10 @@ export interface DrainOutboxOptions {
  * With `now` in the future, a receiver that throws `NotYet` based only on the real clock repeats until `signal` aborts.
  * Compare with `ctx.dueAt` too, as in the `NotYet` example.
  *
+ * @param outbox an outbox or one of its transactions. In a transaction, deliveries run under savepoints, so a test can
+ * roll them all back; nothing is waited for or orphaned
  * @returns attempt counts by resulting status
+ * @throws {TypeError} for a joined transaction that cannot deliver: any on MySQL, and most ORMs' on Postgres
  * @throws the database's error if it is unreachable
  *
  * @example A receiver that always fails
@@ -44,11 +53,25 @@ export interface DrainOutboxOptions {
  * console.log(await drainOutbox(outbox)); // { failed: 2, dead: 1 }
  * ```
  */
-export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = {}): Promise<DeliveryCounts> {
+export function drainOutbox(outbox: Outbox | Tx, options?: DrainOutboxOptions): Promise<DeliveryCounts>;
+/** The same for an outbox. `Parameters` reads this last signature. */
+export function drainOutbox(outbox: Outbox, options?: DrainOutboxOptions): Promise<DeliveryCounts>;
+// Not async: a transaction must see whether the caller awaits the promise that it tracks.
+export function drainOutbox(outbox: Outbox | Tx, options: DrainOutboxOptions = {}): Promise<DeliveryCounts> {
+  try {
+    const target = deliveryTarget(outbox, "drain the outbox");
+    return target.within?.track(() => drain(target, options)) ?? drain(target, options);
+  } catch (error) {
+    return Promise.reject(error);
+  }
+}
+
+async function drain({ core, within }: DeliveryTarget, options: DrainOutboxOptions): Promise<DeliveryCounts> {
   rejectUnknownOptions(options, ["now", "signal"], "drain the outbox");
-  const core = coreOf(outbox, "drain the outbox");
-  await commitWatcherOf(core).flush();
-  return await deliverDue({ core, within: undefined }, {
+  // Post-commit work needs a connection, and the caller's transaction may hold the only one.
+  if (!within) await commitWatcherOf(core).flush();
+  const { durableKeys, receivers } = core.registry;
+  const counts = await deliverDue({ core, within }, {
     worker: workerName(),
     limit: core.settings.batchSize,
     once: false,
@@ -57,7 +80,21 @@ export async function drainOutbox(outbox: Outbox, options: DrainOutboxOptions = 
     ignoreBackoff: true,
     countsEveryFailure: true,
     lane: null,
+    // An uncommitted task is only postponed, so with a later `now` it would be claimed forever.
+    ...within && { receivers: durableKeys.filter((key) => receivers.get(key)!.policy.site !== "task") },
     claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
     stop: options.signal,
+  });
+  if (!within && Object.keys(counts).length === 0) warnOfUncommittedEvents(core);
+  return counts;
+}
+
+/** Not an error, because a test may be checking that nothing is delivered before the commit. */
+function warnOfUncommittedEvents(core: Core): void {
+  if (!commitWatcherOf(core).isWatching || hasSimulatedTransactions() || !isTest()) return;
+  if (!isShown("warn", true) || !isFirstTime(core, "drained before the commit")) return;
+  // Bypasses the logger, whose warnings are hidden in tests.
+  writeRecord("warn", "drainOutbox delivered nothing, and cannot see the events of a transaction that is still open", {
+    hint: "Pass it that transaction. If a library rolls back each test, give the storage the pool that it wraps",
   });
 }

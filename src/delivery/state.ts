@@ -7,14 +7,16 @@ import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
 import { WriteProbe } from "./attempt/write_probe.ts";
+import { stateOf } from "../util/resettable_state.ts";
 
-const states = new WeakMap<Core, DeliveryState>();
+const createState = (core: Core): DeliveryState => new DeliveryState(core);
+
+/** The outboxes whose run times are measured. Their observer outlives a reset. */
+const measured = new WeakSet<Core>();
 
 /** Returns the outbox's delivery state, which is created on first use. */
 export function deliveryStateOf(core: Core): DeliveryState {
-  let state = states.get(core);
-  if (state === undefined) states.set(core, state = new DeliveryState(core));
-  return state;
+  return stateOf(core, createState);
 }
 
 /**
@@ -46,10 +48,11 @@ export class DeliveryState {
   /** How many attempts have been settled. Maintenance watches it to tell whether the outbox is idle. */
   settledAttempts = 0;
   readonly #core: Core;
-  #durations: DurationEstimator | undefined;
+  readonly #durations: DurationEstimator;
 
   constructor(core: Core) {
     this.#core = core;
+    this.#durations = new DurationEstimator(() => core.clock.monotonic());
     this.writeProbe = new WriteProbe(core.storage);
     this.pauses = new PauseCache(core);
     this.versionSkew = new VersionSkew(core.clock, core.settings.orphanAfterMs);
@@ -57,13 +60,14 @@ export class DeliveryState {
 
   /** Returns the receivers' recent run times. Measuring starts at the first call, because only deadlines need it. */
   trackDurations(): DurationEstimator {
-    if (this.#durations) return this.#durations;
-    const durations = this.#durations = new DurationEstimator(() => this.#core.clock.monotonic());
-    this.#core.observers.add({
+    const core = this.#core;
+    if (measured.has(core)) return this.#durations;
+    measured.add(core);
+    core.observers.add({
       attempted: ({ receiverKey, durationSeconds }) => {
-        if (durationSeconds !== null) durations.note(receiverKey, durationSeconds * 1000);
+        if (durationSeconds !== null) deliveryStateOf(core).#durations.note(receiverKey, durationSeconds * 1000);
       },
     });
-    return durations;
+    return this.#durations;
   }
 }

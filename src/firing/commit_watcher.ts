@@ -68,6 +68,11 @@ export class CommitWatcher {
     this.#core = core;
   }
 
+  /** Whether any event's transaction was still open at the last poll, or has not been polled. */
+  get isWatching(): boolean {
+    return this.#pending.size > 0;
+  }
+
   /** Runs post-commit work in the background for those of these events that their transactions go on to commit. */
   watch(fired: readonly AfterCommit[]): void {
     if (fired.length === 0) return;

@@ -4,9 +4,10 @@
  */
 import type { Core } from "../core.ts";
 import { errorType, logger } from "../util/log.ts";
+import { stateOf } from "../util/resettable_state.ts";
 
 const log = logger(["operations"]);
-/** Minimum interval between a recorder's writes per receiver, and so their maximum staleness. */
+/** Minimum interval between `recordSuccess`'s writes per receiver, and so their maximum staleness. */
 const SUCCESS_INTERVAL_MS = 60_000;
 
 /** Saves the last successes that the delivery rows show. If that fails, the next query just reads more rows. */
@@ -14,26 +15,23 @@ export async function checkpointSuccesses({ storage, clock }: Core): Promise<voi
   await storage.operations.rememberSuccesses(clock.now()).catch(logFailure);
 }
 
+const createWriteTimes = (): Map<string, number> => new Map();
+
 /**
- * Returns a function to call after a success that leaves no row. It writes in the background, at most once a minute for
- * each receiver, which is exact for quiet receivers and cheap for busy ones.
+ * Records a success that leaves no row. It writes at most once a minute for each receiver, which is exact for quiet
+ * receivers and cheap for busy ones. Returns undefined if no write is due, and never rejects.
  */
-export function successRecorder(
-  { storage, clock }: Pick<Core, "storage" | "clock">,
-  trackWrite: (writing: Promise<void>) => void,
-): (receiverKey: string) => void {
-  const notedAt = new Map<string, number>();
-  return (receiverKey) => {
-    const at = clock.monotonic();
-    if (at - (notedAt.get(receiverKey) ?? -Infinity) < SUCCESS_INTERVAL_MS) return;
-    notedAt.set(receiverKey, at);
-    const writing = storage.operations.rememberSuccess(receiverKey, clock.now()).catch((error) => {
-      // The next success tries again.
-      notedAt.delete(receiverKey);
-      logFailure(error);
-    });
-    trackWrite(writing);
-  };
+export function recordSuccess(core: Core, receiverKey: string): Promise<void> | undefined {
+  const { storage, clock } = core;
+  const notedAt = stateOf(core, createWriteTimes);
+  const at = clock.monotonic();
+  if (at - (notedAt.get(receiverKey) ?? -Infinity) < SUCCESS_INTERVAL_MS) return undefined;
+  notedAt.set(receiverKey, at);
+  return storage.operations.rememberSuccess(receiverKey, clock.now()).catch((error) => {
+    // The next success tries again.
+    notedAt.delete(receiverKey);
+    logFailure(error);
+  });
 }
 
 function logFailure(error: unknown): void {

@@ -6,13 +6,13 @@ import type { Core } from "../core.ts";
 import { CleanupPlan, ERASURE_STEPS } from "../operations/remove/cleanup_plan.ts";
 import type { ErasureHost } from "../operations/remove/erasure_run.ts";
 import { RemovedEventSweeper } from "../operations/remove/removed_events.ts";
+import { stateOf } from "../util/resettable_state.ts";
 
-const sweepers = new WeakMap<ErasureHost, RemovedEventSweeper>();
+const createSweeper = (host: ErasureHost): RemovedEventSweeper => new RemovedEventSweeper(host);
 
 /** The sweeper of an outbox or consumer, whose searches continue from one pass to the next. */
 export function sweeperOf(host: ErasureHost): RemovedEventSweeper {
-  if (!sweepers.has(host)) sweepers.set(host, new RemovedEventSweeper(host));
-  return sweepers.get(host)!;
+  return stateOf(host, createSweeper);
 }
 
 /**

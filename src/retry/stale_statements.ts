@@ -3,6 +3,7 @@ import type { Clock } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { isControlError } from "./control_errors.ts";
 import type { Storage } from "../storage/storage.ts";
+import { stateOf } from "../util/resettable_state.ts";
 
 const log = logger(["delivery"]);
 
@@ -28,7 +29,7 @@ interface Owner {
   readonly storage: Pick<Storage, "capabilities">;
 }
 
-const episodesByOwner = new WeakMap<Owner, Map<string, Episode>>();
+const createEpisodes = (): Map<string, Episode> => new Map();
 
 /** A failed call of a handler. */
 export interface FailedCall {
@@ -61,8 +62,7 @@ export function excuseStaleStatement(owner: Owner, { who, id, call, error }: Fai
 
 function episodeOf(owner: Owner, who: string, id: string): Episode {
   const now = owner.clock.monotonic();
-  const episodes = episodesByOwner.get(owner) ?? new Map<string, Episode>();
-  episodesByOwner.set(owner, episodes);
+  const episodes = stateOf(owner, createEpisodes);
   let episode = episodes.get(who);
   // A delivery that fails again after a long backoff is no sign of another migration.
   if (episode === undefined || (now - episode.failedAt >= QUIET_MS && !episode.ids.has(id))) {

@@ -47,6 +47,11 @@ export interface Backend<Client = unknown> extends Storage<Client> {
     databaseId(within?: StorageTransaction): Promise<string | undefined>;
     /** Finds a table, or a name in the outbox's rows, that is not among these. Works before migrating. May be slow. */
     foreignData(own: OwnNames): Promise<ForeignData | null>;
+    /**
+     * Empties every table but those of the migrations, in one transaction. Ids go on counting, so that a late outcome
+     * or task message cannot refer to a new row.
+     */
+    deleteAllRows(): Promise<void>;
     /** Lists the locked tables without waiting for them. Works before migrating. SQLite has no such locks. */
     tableLocks(): Promise<TableLock[]>;
   };

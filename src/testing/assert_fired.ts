@@ -2,7 +2,10 @@ import { decodePayload, markForeignNumbers, storedPayload } from "../declaration
 import type { AnyEventDefinition, EventDefinition } from "../declaration/event.ts";
 import { redact } from "../declaration/redact.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
-import { type Core, coreOf, type Outbox } from "../core.ts";
+import type { Outbox } from "../core.ts";
+import type { Tx } from "../declaration/context.ts";
+import { deliveryTarget } from "../firing/target.ts";
+import { declareRolledBackTest } from "../util/simulated_transactions.ts";
 import type { EventRecord } from "../storage/records.ts";
 import { matches, type PartOf } from "./matches.ts";
 
@@ -26,6 +29,7 @@ const MAX_PAYLOAD_LENGTH = 300;
  * Asserts that an event was fired and committed. It reads stored events with the relay's decoder, so it also verifies
  * that receivers can decode them. The failure message lists what was fired, with private paths redacted.
  *
+ * @param outbox an outbox, or one of its transactions, whose uncommitted events then count too
  * @returns the matching decoded payloads, in firing order
  * @throws {Error} named AssertionError, saying what was fired instead
  * @throws {TypeError | RangeError} for an event that this outbox does not declare, or an invalid option
@@ -44,12 +48,24 @@ const MAX_PAYLOAD_LENGTH = 300;
  * console.log(order?.total); // 49.00
  * ```
  */
-export async function assertFired<Input, Output>(
+export function assertFired<Input, Output>(
+  outbox: Outbox | Tx,
+  event: EventDefinition<Input, Output>,
+  options?: AssertFiredOptions<Output>,
+): Promise<Output[]>;
+/** The same for an outbox. `Parameters` reads this last signature. */
+export function assertFired<Input, Output>(
   outbox: Outbox,
+  event: EventDefinition<Input, Output>,
+  options?: AssertFiredOptions<Output>,
+): Promise<Output[]>;
+export async function assertFired<Input, Output>(
+  outbox: Outbox | Tx,
   event: EventDefinition<Input, Output>,
   options: AssertFiredOptions<Output> = {},
 ): Promise<Output[]> {
-  const core = coreOf(outbox, "assert what was fired");
+  const { core, within } = deliveryTarget(outbox, "assert what was fired");
+  if (within) declareRolledBackTest();
   if (core.registry.events.get(event?.name) !== event as unknown) {
     throw new TypeError(`Cannot assert that "${event?.name}" was fired: this outbox does not declare it`);
   }
@@ -57,7 +73,7 @@ export async function assertFired<Input, Output>(
   const { times, payload, signal } = options;
   if (times !== undefined) requireInteger(times, 0, Number.MAX_SAFE_INTEGER, "the option times");
   signal?.throwIfAborted();
-  const records = (await core.storage.findEvents({ name: event.name }))
+  const records = (await core.storage.findEvents({ name: event.name }, within?.storageTx))
     .map((record) => ({ ...record, payload: markForeignNumbers(record.payload) }));
   const fired: Output[] = [];
   for (const record of records) fired.push(await decoded(event, record) as Output);
@@ -68,7 +84,7 @@ export async function assertFired<Input, Output>(
   const expected = times === undefined ? "at least once" : `${times} times`;
   throw assertionError(
     `Expected "${event.name}"${like} to be fired ${expected}, it was fired ${counted.length} times; ` +
-      await describeFired(core, event, records),
+      describeFired(await core.storage.findEvents({}, within?.storageTx), event, records),
   );
 }
 
@@ -81,9 +97,13 @@ async function decoded(event: AnyEventDefinition, { id, payload, version }: Even
 }
 
 /** Describes the stored events for a failure message: counts by name, and this event's payloads. */
-async function describeFired(core: Core, event: AnyEventDefinition, records: readonly EventRecord[]): Promise<string> {
+function describeFired(
+  all: readonly EventRecord[],
+  event: AnyEventDefinition,
+  records: readonly EventRecord[],
+): string {
   const byName = new Map<string, number>();
-  for (const { name } of await core.storage.findEvents({})) byName.set(name, (byName.get(name) ?? 0) + 1);
+  for (const { name } of all) byName.set(name, (byName.get(name) ?? 0) + 1);
   if (byName.size === 0) return "nothing was fired at all";
   const payloads = records.slice(0, MAX_PAYLOADS_SHOWN)
     .map(({ payload, version }) => `\n  ${formatPayload(event, storedPayload(event, payload, version))}`);

@@ -29,4 +29,5 @@ export type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } fro
 export type { PartOf } from "./matches.ts";
 export { ManualClock } from "./manual_clock.ts";
 export { replaceReceiver } from "./replace_receiver.ts";
+export { resetOutbox, type ResetOutboxOptions } from "./reset_outbox.ts";
 export { testOutbox, type TestOutboxOptions, type TestOutboxWithStorage } from "./test_outbox.ts";

@@ -1,4 +1,4 @@
-/** Recognizes a test, in which the console shows handlers' errors in full. */
+/** Recognizes a test, in which handlers' errors are shown in full and data may be reset. */
 import { readVariable } from "./environment.ts";
 
 /** Set by `node --test`, Jest and Vitest. */
@@ -23,7 +23,11 @@ export function isDeclaredTest(): boolean {
  * enough, because a staging relay or a load test must keep payloads out of its log.
  */
 export function isTest(): boolean {
-  if (hasTestOutbox) return true;
+  return hasTestOutbox || isUnderTestRunner();
+}
+
+/** Whether `deno test`, `bun test`, `node --test`, Vitest or Jest runs this code, outside production. */
+export function isUnderTestRunner(): boolean {
   if (readVariable("NODE_ENV") === "production") return false;
   return RUNNER_VARIABLES.some((name) => readVariable(name)) || isRunningTestFile();
 }

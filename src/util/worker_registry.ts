@@ -44,6 +44,16 @@ export class WorkerRegistry {
     for (const duty of worker.duties) this.#failuresByDuty.set(duty, failure);
   }
 
+  /** Forgets the workers that failed, as between tests. */
+  forgetFailures(): void {
+    this.#failuresByDuty.clear();
+  }
+
+  /** The workers that have not ended, including those that are starting or stopping. */
+  get running(): ReadonlySet<RegisteredWorker> {
+    return this.#running;
+  }
+
   /** Describes the workers that need replacing. A failed start costs nothing while an earlier worker does its work. */
   get failures(): string[] {
     const served = new Set([...this.#running].flatMap(({ duties }) => duties));

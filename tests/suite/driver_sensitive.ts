@@ -26,6 +26,8 @@ export const DRIVER_SENSITIVE = {
     "batches",
     "timeouts",
     "deliverPending in a transaction",
+    "tests that roll back",
+    "resetOutbox",
     "the relay",
     "ordered receivers",
     "listDeliveries",

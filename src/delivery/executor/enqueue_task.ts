@@ -9,16 +9,15 @@ import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import type { LeaseRenewer } from "../attempt/lease_renewer.ts";
+import { stateOf } from "../../util/resettable_state.ts";
 
 const log = logger(["delivery"]);
 
-const backendErrors = new WeakMap<Core, Map<string, string>>();
+const createBackendErrors = (): Map<string, string> => new Map();
 
 /** The type of the task backend's error, for each receiver whose latest task it did not accept. */
 export function taskBackendErrorsOf(core: Core): Map<string, string> {
-  let errors = backendErrors.get(core);
-  if (errors === undefined) backendErrors.set(core, errors = new Map());
-  return errors;
+  return stateOf(core, createBackendErrors);
 }
 
 /**

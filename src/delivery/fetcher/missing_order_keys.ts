@@ -4,6 +4,7 @@
  */
 import type { Core } from "../../core.ts";
 import { RECENT_ROWS, targetedOf } from "./target_finder.ts";
+import { stateOf } from "../../util/resettable_state.ts";
 
 const ASSIGN_INTERVAL_MS = 60_000;
 
@@ -15,18 +16,12 @@ interface AssignmentState {
   hasSkippedOrderKeys: boolean;
 }
 
-const states = new WeakMap<Core, AssignmentState>();
-
-function stateOf(core: Core): AssignmentState {
-  let state = states.get(core);
-  if (state === undefined) states.set(core, state = { orderKeysAssignedAt: -Infinity, hasSkippedOrderKeys: false });
-  return state;
-}
+const createState = (): AssignmentState => ({ orderKeysAssignedAt: -Infinity, hasSkippedOrderKeys: false });
 
 /** Assigns all missing keys, at most once per `intervalMs`, because it reads every row owed to ordered receivers. */
 export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_INTERVAL_MS): Promise<void> {
   const { registry: { orderedKeys }, storage } = core;
-  const state = stateOf(core);
+  const state = stateOf(core, createState);
   if (orderedKeys.length === 0 || performance.now() - state.orderKeysAssignedAt < intervalMs) return;
   state.orderKeysAssignedAt = performance.now();
   let assigned = 1;
@@ -40,12 +35,12 @@ export async function assignOrderKeys(core: Core, intervalMs: number = ASSIGN_IN
  */
 export async function maintainOrderKeys(core: Core, isIdle: boolean): Promise<void> {
   if (!isIdle || await mayLackOrderKeys(core)) await assignOrderKeys(core, 0);
-  else stateOf(core).hasSkippedOrderKeys = true;
+  else stateOf(core, createState).hasSkippedOrderKeys = true;
 }
 
 /** Makes up for a skipped run. Call it before an ordered claim, which would overtake an earlier row that has no key. */
 export async function assignSkippedOrderKeys(core: Core): Promise<void> {
-  const state = stateOf(core);
+  const state = stateOf(core, createState);
   if (!state.hasSkippedOrderKeys) return;
   // Also cleared after a failure, so that a scan that keeps failing does not stop every claim.
   await assignOrderKeys(core, 0).finally(() => state.hasSkippedOrderKeys = false);

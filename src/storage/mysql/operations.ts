@@ -56,6 +56,17 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     return database && `${database.serverId} ${database.name ?? ""}`;
   }
 
+  /** TRUNCATE would commit each table separately, and restart its ids. */
+  async deleteAllRows(): Promise<void> {
+    const { prefix: _prefix, migrations: _migrations, additiveMigrations: _additive, ...tables } = this.#tables;
+    await this.#session("reset the outbox").atomically(async (tx) => {
+      for (const table of Object.values(tables)) {
+        // `sql_safe_updates` refuses a delete that has neither a key nor a limit.
+        await tx.execute(sql`delete from ${table} limit ${Number.MAX_SAFE_INTEGER}`);
+      }
+    });
+  }
+
   async tableLocks(): Promise<TableLock[]> {
     return await tableLocks(this.#session("inspect the database"), this.#tables.prefix);
   }

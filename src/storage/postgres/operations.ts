@@ -18,7 +18,7 @@ import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { StorageTransaction } from "../storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
-import { channelOf } from "./identifiers.ts";
+import { channelOf, quoted } from "./identifiers.ts";
 import { inspect, receivesNotifications, storedColumns } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
 import { missingRights } from "./privileges.ts";
@@ -30,10 +30,11 @@ import type { Statements } from "./statements/statements.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
 import { runWrite, withSettings } from "./run_transaction.ts";
 import { ownClaims } from "../shared/claimed.ts";
-import { query, runOn } from "./statements/statement.ts";
+import { prepared, query, runOn } from "./statements/statement.ts";
 import type { FailureRecord } from "../failures.ts";
 import type { TableLock } from "../waits.ts";
 import { tableLocks } from "./table_locks.ts";
+import { tablesCreatedBy } from "../shared/migrations.ts";
 
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations extends SqlOperations implements StorageOperations {
@@ -70,6 +71,15 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
       : runOn(asPostgres(within).joined, this.#connections.prepare);
     const [database] = await query(run, this.#statements.databaseId, {});
     return database?.id;
+  }
+
+  /** TRUNCATE would be slower on a test's few rows, and would wait for every transaction that has read a table. */
+  async deleteAllRows(): Promise<void> {
+    await this.#write("reset the outbox", async (run) => {
+      for (const table of tablesCreatedBy(migrationsOf(this.#schema))) {
+        await run(prepared("delete_all", `delete from ${quoted(this.#schema)}.${table}`), []);
+      }
+    });
   }
 
   async tableLocks(): Promise<TableLock[]> {

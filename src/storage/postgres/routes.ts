@@ -67,10 +67,15 @@ const QUERY_ROUTES: readonly { readonly route: Route; readonly queries: readonly
   {
     route: RELAY_ROUTE,
     queries: [
-      "findEvents", "strangers", "giveOrder", "releaseUnknown",
+      "strangers", "giveOrder", "releaseUnknown",
       "readLimits", "writeLimits", "writeTargetLimits", "hasPauses", "writePause",
       "hasTargetIndexes", "recentTargets", "sweepTargets",
     ],
+  },
+  {
+    // `assertFired` may run this in an ORM's transaction.
+    route: { ...RELAY_ROUTE, inTransaction: "unprepared" },
+    queries: ["findEvents"],
   },
   {
     route: { pool: "relay", commit: "synchronous" },

@@ -44,6 +44,11 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return ended;
   }
 
+  async deleteAllRows(): Promise<void> {
+    const tables = tablesCreatedBy(this.#database.migrations);
+    await this.#database.write(tables.map((table) => ({ sql: `delete from "${table}"`, args: [] })));
+  }
+
   /** The path of a local file. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
     const location = await this.#database.locate();

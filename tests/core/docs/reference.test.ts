@@ -46,6 +46,7 @@ describe("docs/reference/configuration.md", () => {
     fire: "FireOptions",
     runRelay: "RunRelayOptions",
     deliverPending: "DeliverPendingOptions",
+    resetOutbox: "ResetOutboxOptions",
     postgresStorage: "PostgresStorageOptions",
     mysqlStorage: "MysqlStorageOptions",
     libsqlStorage: "LibsqlStorageOptions",

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { consumer, createOutbox, drainOutbox, event, fire, handle, receiveMessage, receiver } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
-import { testOutbox } from "../../../src/testing/mod.ts";
+import { resetOutbox, testOutbox } from "../../../src/testing/mod.ts";
 
 const SignedUp = event<{ email: string }>("user.signed_up", { private: ["email"] });
 
@@ -13,18 +13,25 @@ function greet({ email }: { email: string }, { attempt }: { attempt: number }): 
   throw new RangeError(`No mailbox ${email} on try ${attempt}`);
 }
 
+function openApplication() {
+  const options = {
+    storage: libsqlStorage(createClient({ url: ":memory:" })),
+    receivers: [receiver(SignedUp, "mail", greet), receiver(SignedUp, "cache", greet, { mode: "on-commit" })],
+    settings: env.SCENARIO === "on purpose" ? { logErrorDetails: false } : {},
+  };
+  const outbox = env.SCENARIO === "createOutbox" ? createOutbox(options) : testOutbox(options);
+  return { outbox, crm: consumer("crm", { outbox, handlers: { users: handle(SignedUp, greet) } }) };
+}
+
+const shared = env.SCENARIO === "resetOutbox" ? openApplication() : undefined;
+
 for (const title of ["first", "second"]) {
   it(title, { timeout: 600_000 }, async () => {
-    const options = {
-      storage: libsqlStorage(createClient({ url: ":memory:" })),
-      receivers: [receiver(SignedUp, "mail", greet), receiver(SignedUp, "cache", greet, { mode: "on-commit" })],
-      settings: env.SCENARIO === "on purpose" ? { logErrorDetails: false } : {},
-    };
-    await using outbox = env.SCENARIO === "createOutbox" ? createOutbox(options) : testOutbox(options);
+    const { outbox, crm } = shared ?? openApplication();
+    await using _cleanup = shared ? { [Symbol.asyncDispose]: () => resetOutbox(outbox) } : outbox;
     const payload = { email: "ann@example.com" };
     await outbox.transaction((tx) => fire(tx, SignedUp(payload)));
     assert.deepEqual(await drainOutbox(outbox), { failed: 4, dead: 1 });
-    const crm = consumer("crm", { outbox, handlers: { users: handle(SignedUp, greet) } });
     const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload }));
     assert.equal(await receiveMessage(crm, { topic: "users", id: null, key: null, headers: {}, body }), "parked");
   });

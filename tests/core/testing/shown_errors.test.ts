@@ -25,7 +25,7 @@ async function outputOf(variables: Record<string, string>): Promise<string> {
   return output;
 }
 
-for (const SCENARIO of ["testOutbox", "createOutbox"]) {
+for (const SCENARIO of ["testOutbox", "createOutbox", "resetOutbox"]) {
   it(`a test with ${SCENARIO} shows each handler's masked error and stack once`, async () => {
     const output = await outputOf({ SCENARIO });
     const shown = /(\w+) failed to handle .*\n.*RangeError: No mailbox \[private\] on try \d\n.*buggy_app\.ts:\d+/g;

@@ -28,7 +28,7 @@ import {
   type Storage,
 } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { inProcessBroker } from "../../../src/testing/mod.ts";
+import { inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, mysqlUrl } from "../../support/mysql.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
 
@@ -141,6 +141,9 @@ async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void
   assert.equal((await erase(outbox, { key: "a" })).events, 1);
   const pruned = await pruneEvents(outbox, { now: new Date("2050-01-01") });
   assert.deepEqual(pruned, { events: KEYS.length, deliveries: 3 * KEYS.length });
+
+  await resetOutbox(outbox);
+  assert.deepEqual(await storage.findEvents({}), []);
 }
 
 /** Fires each key in the outbox's transaction, and again as a duplicate in the application's. */

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import {
+  assertFired,
   cancelDeliveries,
   checkOutbox,
   consumer,
   createOutbox,
   deliverPending,
   type DeliveryContext,
+  drainOutbox,
   event,
   fire,
   handle,
@@ -25,6 +27,7 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
 import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
+import { resetOutbox } from "../../../src/testing/mod.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
@@ -104,6 +107,17 @@ export function ormContract(name: OrmName): void {
       if (thrown instanceof assert.AssertionError) throw thrown;
     };
 
+    it("drainOutbox and assertFired take its transaction, and resetOutbox keeps its rows", async () => {
+      handler = write;
+      await outbox.transaction(async (tx) => {
+        await fire(tx, Placed({ id: 1 }));
+        assert.deepEqual(await assertFired(tx, Placed), [{ id: 1 }]);
+        assert.deepEqual(await drainOutbox(tx), { succeeded: 1 });
+      });
+      await resetOutbox(outbox);
+      assert.deepEqual([await events(), await statuses(), await orders()], [[], [], [1]]);
+    });
+
     for (const hasAdapter of RECIPES.some((one) => one === name) ? [true] : [false, true]) {
       describe(hasAdapter ? "joined with the adapter" : "joined without setup", () => {
         const joined = (work: (trx: unknown, join: Join<unknown>) => Promise<unknown>) =>
@@ -119,6 +133,13 @@ export function ormContract(name: OrmName): void {
           await joined(place);
           await assert.rejects(joined((trx, join) => place(trx, join, 2).then(fail)), failure);
           await assertStored([1]);
+        });
+
+        it("shows its uncommitted events to assertFired", async () => {
+          await joined(async (trx, join) => {
+            await place(trx, join);
+            assert.deepEqual(await assertFired(join(trx), Placed), [{ id: 1 }]);
+          });
         });
 
         it("undoes only a nested transaction that fails, and keeps an earlier join usable", async () => {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
-import { assertFired, drainOutbox, event, fire, receiver } from "../../../mod.ts";
+import { assertFired, drainOutbox, event, fire, joinTransaction, receiver } from "../../../mod.ts";
 import { type Cases, later, upTo } from "./given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "./samples.ts";
+import { TRANSACTION_ENDED } from "../../support/database_errors.ts";
 
 export const drainCases: Cases = {
   "it skips the backoff, so that one call reaches the dead letter": async (given) => {
@@ -112,5 +113,62 @@ export const assertFiredCases: Cases = {
   "an event that is not declared here is refused": async (given) => {
     await assert.rejects(assertFired(given.outbox([onOrder("stock")]), StockReserved), TypeError);
     await assert.rejects(assertFired(given.outbox([]), undefined as never), TypeError);
+  },
+};
+
+const ROLL_BACK = new Error("the test is over");
+
+export const rolledBackTestCases: Cases = {
+  "assertFired and drainOutbox see a transaction's events, and leave nothing": async (given) => {
+    const outbox = given.outbox([
+      onOrder("stock", async ({ orderId }, ctx) => {
+        await given.note((await ctx.transaction()).client, "reserved");
+        await fire(ctx, StockReserved({ orderId }));
+      }),
+      failing("mail", { maxAttempts: 3 }),
+      onOrder("remind", () => {}, { due: { hours: 1 } }),
+    ], { events: [StockReserved] });
+    const test = outbox.transaction(async (tx) => {
+      await fire(tx, order(7));
+      await assert.rejects(assertFired(tx, StockReserved), /fired events: "orders\.placed" \(1\)/);
+      assert.deepEqual(await drainOutbox(tx), { succeeded: 1, failed: 2, dead: 1 });
+      assert.deepEqual(await assertFired(tx, StockReserved), [{ orderId: 7 }]);
+      assert.deepEqual(await drainOutbox(tx, { now: later({ hours: 2 }) }), { succeeded: 1 });
+      throw ROLL_BACK;
+    });
+    await assert.rejects(test, ROLL_BACK);
+    await given.nothing();
+  },
+
+  "a joined transaction works too, except that MySQL cannot deliver in one": async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    const test = given.database.begin(async (client) => {
+      const tx = joinTransaction(outbox, client);
+      await fire(tx, order(7));
+      assert.deepEqual(await assertFired(tx, OrderPlaced), [{ orderId: 7 }]);
+      if (given.dialect === "mysql") await assert.rejects(drainOutbox(tx), /use outbox\.transaction/);
+      else assert.deepEqual(await drainOutbox(tx), { succeeded: 1 });
+      throw ROLL_BACK;
+    });
+    await assert.rejects(test, ROLL_BACK);
+    assert.deepEqual(await drainOutbox(outbox), {});
+    await given.nothing();
+  },
+
+  "an uncommitted delivery is not sent to a task queue": async (given) => {
+    const sent: unknown[] = [];
+    const tasks = { enqueue: (message: unknown) => Promise.resolve(void sent.push(message)) };
+    const outbox = given.outbox([onOrder("render", () => {}, { site: "task" })], { tasks });
+    await outbox.transaction(async (tx) => {
+      await fire(tx, order());
+      await drainOutbox(tx, { now: later({ hours: 1 }) });
+    });
+    assert.deepEqual([sent, await given.outcomes()], [[], ["render pending 0"]]);
+  },
+
+  "an ended transaction is refused": async (given) => {
+    const ended = await given.outbox([onOrder("stock")]).transaction((tx) => tx);
+    await assert.rejects(assertFired(ended, OrderPlaced, { times: 0 }), TRANSACTION_ENDED);
+    await assert.rejects(drainOutbox(ended), TRANSACTION_ENDED);
   },
 };

@@ -90,7 +90,8 @@ import { anyInputCases } from "./firing/any_input.ts";
 import { aroundCases } from "./delivery/around.ts";
 import { onFailureCases } from "./delivery/on_failure.ts";
 import { taskSiteCases } from "./delivery/task_site.ts";
-import { assertFiredCases, drainCases } from "./testing.ts";
+import { resetCases } from "./reset.ts";
+import { assertFiredCases, drainCases, rolledBackTestCases } from "./testing.ts";
 import { thrownCases } from "./retry/control_errors.ts";
 import { processCases } from "./relay/processes.ts";
 import { timeoutCases } from "./delivery/timeouts.ts";
@@ -210,6 +211,8 @@ export const topics: Readonly<Record<string, Cases>> = {
   deliverOne: deliverOneCases,
   drainOutbox: drainCases,
   assertFired: assertFiredCases,
+  "tests that roll back": rolledBackTestCases,
+  resetOutbox: resetCases,
   "the relay": relayCases,
   "mistakes in handlers": handlerMistakeCases,
   "unknown names": unknownNameCases,

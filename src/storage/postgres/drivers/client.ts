@@ -155,6 +155,14 @@ export function withoutSecret(path: string): string {
   return `postgres://${path.slice(path.lastIndexOf("@") + 1)}`;
 }
 
+/**
+ * The statement that rolls back to a savepoint. It starts with a comment because test libraries that simulate
+ * transactions take any text that starts with ROLLBACK for the end of one, and would then let the next COMMIT through.
+ */
+export function rollbackTo(savepoint: string): string {
+  return `/* owed */ rollback to savepoint ${savepoint}`;
+}
+
 /** Runs `evictOne` for `count` connections, at least one. The calls are concurrent, so each gets its own connection. */
 export async function evictEach(count: number, evictOne: () => Promise<boolean>): Promise<boolean> {
   return (await Promise.all(Array.from({ length: Math.max(1, count) }, evictOne))).includes(true);

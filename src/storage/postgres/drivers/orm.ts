@@ -1,5 +1,5 @@
 import type { QueryHandle } from "../../shared/query_handle.ts";
-import type { Joined, Parameter, Row } from "./client.ts";
+import { type Joined, type Parameter, rollbackTo, type Row } from "./client.ts";
 
 /** The last statement queued on each transaction. ORMs do not promise to send concurrent statements in order. */
 const queues = new WeakMap<object, Promise<unknown>>();
@@ -23,14 +23,15 @@ export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
     isOpen: orm.isOpen,
     run: ({ text, columnNames }, parameters) => run(text, parameters, columnNames),
     async savepoint(work) {
-      const savepoint = `savepoint owed_${depth}`;
+      const name = `owed_${depth}`;
+      const savepoint = `savepoint ${name}`;
       await run(savepoint);
       try {
         const result = await work(joinOrm(orm, depth + 1));
         await run(`release ${savepoint}`);
         return result;
       } catch (error) {
-        await run(`rollback to ${savepoint}`).then(() => run(`release ${savepoint}`)).catch(() => {});
+        await run(rollbackTo(name)).then(() => run(`release ${savepoint}`)).catch(() => {});
         throw error;
       }
     },

@@ -3,7 +3,7 @@
  * transaction API, so this file checks connections out of the pool and sends BEGIN, COMMIT and savepoints itself.
  */
 import { withDeadline } from "../../shared/deadline.ts";
-import { mentionsReadOnly, Uncommitted } from "./errors.ts";
+import { isAborted, mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted, withLiterals } from "../identifiers.ts";
 import { settlesWithin } from "./timers.ts";
 import {
@@ -14,6 +14,7 @@ import {
   type Joined,
   type Parameter,
   type Prepare,
+  rollbackTo,
   type Row,
   type Statement,
   withoutSecret,
@@ -21,6 +22,7 @@ import {
 import { checkPgClient, checkPgPool } from "./private_members.ts";
 import { isStaleStatement } from "../../shared/driver_errors.ts";
 import { withStartupOptions } from "./startup_options.ts";
+import { acceptSimulatedTransaction } from "../../../util/simulated_transactions.ts";
 
 interface PgResult {
   readonly rows: readonly Row[];
@@ -183,7 +185,7 @@ async function savepoint<R>(on: PgConnection, depth: number, work: () => Promise
     return result;
   } catch (error) {
     // A savepoint stays open after a rollback, so release it too.
-    await execute(on, `rollback to savepoint ${name}; release savepoint ${name}`).catch(() => {});
+    await execute(on, `${rollbackTo(name)}; release savepoint ${name}`).catch(() => {});
     throw error;
   }
 }
@@ -259,19 +261,42 @@ async function end<Tx>(pool: PgPool<Tx>, cutAfterSeconds: number | undefined): P
   await ended;
 }
 
+interface BeginResult {
+  /** Whether a wrapper has replaced BEGIN with a savepoint, as libraries that roll back each test do. */
+  readonly isSimulated: boolean;
+  readonly firstRows?: readonly Row[] | undefined;
+}
+
 /**
  * Sends BEGIN, and in the same message a first statement that is not to be prepared. The server skips the rest of a
  * message after an error, so the statement cannot autocommit if BEGIN fails or is cancelled.
  */
-async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<readonly Row[] | undefined> {
-  if (first === undefined) return void await execute(on, BEGIN);
-  const [statement, parameters, prepare] = first;
-  if (prepare === true) return void await execute(on, BEGIN);
+async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<BeginResult> {
+  const [statement, parameters = [], prepare] = first ?? [];
+  if (statement === undefined || prepare === true) {
+    return { isSimulated: (await execute(on, BEGIN))?.command === "SAVEPOINT" };
+  }
   const text = `${BEGIN}; ${withLiterals(statement.text, parameters)}`;
   const results: PgResult & { readonly 1?: PgResult } = await enqueueQuery(on, { text, rowMode: "array", types: TEXT });
   // A wrapper may return only the last result, or replace the whole message because it starts with BEGIN.
   const { command, rows } = results[1] ?? results;
-  return command === "SELECT" ? rows : undefined;
+  return { isSimulated: command === "SAVEPOINT", firstRows: command === "SELECT" ? rows : undefined };
+}
+
+/** Resolves only if the server has committed, or has released the savepoint of a simulated transaction. */
+async function sendCommit(on: PgConnection, isSimulated: boolean): Promise<void> {
+  if (isSimulated) {
+    // After a failed release, the library would apply our ROLLBACK to the test's own transaction.
+    await execute(on, PING.text).catch((error) => Promise.reject(isAborted(error) ? new Uncommitted() : error));
+  }
+  const { command } = await execute(on, "commit");
+  // Postgres answers the COMMIT of an aborted transaction with ROLLBACK, and no error.
+  if (command === "ROLLBACK") throw new Uncommitted();
+  if (command === "COMMIT" || (isSimulated && command === "RELEASE")) return;
+  throw new Error(
+    `Cannot commit the transaction: a wrapper around pg replaced COMMIT, and the answer was ${command}. ` +
+      "Give the storage a pool that commits; between tests, use resetOutbox",
+  );
 }
 
 async function begin<Tx, R>(
@@ -284,11 +309,13 @@ async function begin<Tx, R>(
   const connection = handle as PgPoolConnection;
   const use = guardCheckout(connection);
   const beginning = sendBegin(connection, first);
-  const firstRows = await (timeoutMs === undefined ? beginning : withDeadline(beginning, timeoutMs)).catch((error) => {
+  const begun = await (timeoutMs === undefined ? beginning : withDeadline(beginning, timeoutMs)).catch((error) => {
     use.end(true);
     throw error;
   });
   try {
+    const { isSimulated, firstRows } = begun;
+    if (isSimulated) acceptSimulatedTransaction();
     const result = await work({
       ...joinPg(handle),
       sendsAtOnce: false,
@@ -296,9 +323,7 @@ async function begin<Tx, R>(
       cut: () => use.end(true),
       firstRows,
     });
-    const { command } = await execute(connection, "commit");
-    // Postgres answers the COMMIT of an aborted transaction with ROLLBACK, and no error.
-    if (command !== "COMMIT") throw new Uncommitted();
+    await sendCommit(connection, isSimulated);
     use.end(false);
     return result;
   } catch (error) {

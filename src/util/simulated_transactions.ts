@@ -1,0 +1,32 @@
+/** Libraries that roll back each test simulate the application's transactions with savepoints. Only a test may. */
+import { readVariable } from "./environment.ts";
+import { isDeclaredTest, isUnderTestRunner } from "./test_mode.ts";
+
+let isRolledBackTest = false;
+let hasAccepted = false;
+
+/** Records that this process has called `assertFired` with a transaction, as only a test does. */
+export function declareRolledBackTest(): void {
+  isRolledBackTest = true;
+}
+
+/**
+ * Accepts a savepoint in place of a storage's transaction.
+ *
+ * @throws {Error} outside a test, where a transaction that resolves must have committed
+ */
+export function acceptSimulatedTransaction(): void {
+  const isInTest = isRolledBackTest || isDeclaredTest() || isUnderTestRunner();
+  if (!isInTest || readVariable("NODE_ENV") === "production") {
+    throw new Error(
+      "Cannot open a transaction: a wrapper around the driver replaced BEGIN with a savepoint, so it would not commit. " +
+        "In a test, set NODE_ENV=test; otherwise give the storage a pool that commits",
+    );
+  }
+  hasAccepted = true;
+}
+
+/** Whether a storage of this process has run inside a test's transaction, where it sees uncommitted events. */
+export function hasSimulatedTransactions(): boolean {
+  return hasAccepted;
+}

@@ -1,0 +1,167 @@
+import assert from "node:assert/strict";
+import {
+  consumer,
+  deliverPending,
+  fire,
+  handle,
+  joinTransaction,
+  type Outbox,
+  pause,
+  receiveMessage,
+  runConsumer,
+  runRelay,
+} from "../../../mod.ts";
+import { coreOf } from "../../../src/core.ts";
+import { assertFired, drainOutbox, inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
+import { backgroundWork } from "../../support/relay.ts";
+import { dialectOf } from "../storage/dialect.ts";
+import type { OpenDatabase } from "../storage/harness.ts";
+import type { Cases } from "./given.ts";
+import { failing, onOrder, order, OrderPlaced } from "./samples.ts";
+
+const ENVELOPE = { event_id: "01890a5d-ac96-774b-bcce-b302099a8057", version: 1, payload: { orderId: 1 } };
+
+function message(body: unknown = ENVELOPE) {
+  return { topic: "orders", id: null, key: "1", headers: {}, body: new TextEncoder().encode(JSON.stringify(body)) };
+}
+
+function billingOf(outbox: Outbox) {
+  return consumer("billing", { outbox, handlers: { orders: handle(OrderPlaced, () => {}) }, rank: () => 1 });
+}
+
+/** Asks the database for its tables, so that the result includes those of future migrations. */
+async function countRows(database: OpenDatabase): Promise<Record<string, number>> {
+  const parts = database.table("events").replaceAll(/["`]/g, "").split(".");
+  const prefix = parts.at(-1)!.slice(0, -"events".length);
+  const schema = parts.length > 1 ? `'${parts[0]}'` : "database()";
+  const tables = await database.query(
+    dialectOf(database.storage) === "sqlite"
+      ? "select name from sqlite_master where type = 'table'"
+      : `select table_name as name
+      from information_schema.tables where table_schema = ${schema} and table_type = 'BASE TABLE'`,
+  );
+  const counts: Record<string, number> = {};
+  for (const table of tables.map(({ name }) => String(name)).filter((name) => name.startsWith(prefix))) {
+    const name = table.slice(prefix.length);
+    const [row] = await database.query(`select count(*) as total from ${database.table(name)}`);
+    counts[name] = Number(row!.total);
+  }
+  return counts;
+}
+
+export const resetCases: Cases = {
+  "empties every table except the migrations and the application's": async (given) => {
+    await using database = await given.fresh();
+    await database.storage.migrate();
+    await database.query(`create table ${database.table("notes")} (note text)`);
+    await database.query(`insert into ${database.table("notes")} (note) values ('kept')`);
+    const outbox = given.outbox([
+      onOrder("stock", () => {}, { ordered: true }),
+      failing("mail", { rateLimit: { max: 1, per: { hours: 1 } } }),
+    ], { storage: database.storage });
+    await outbox.joining((join) => database.begin((client) => fire(join(client), order(), { dedupeKey: "1" })));
+    await deliverPending(outbox);
+    await pause(outbox, { receiver: "mail" });
+    await receiveMessage(billingOf(outbox), message());
+    await receiveMessage(billingOf(outbox), message("not an envelope"));
+    const { storage } = coreOf(outbox, "fill its tables");
+    await storage.inbox.announce("billing", [{ topic: "orders", version: 1 }]);
+    await storage.operations.rememberSuccess("stock");
+    await storage.heartbeats.write("worker", "{}", 60_000);
+    await backgroundWork(outbox);
+    const before = await countRows(database);
+    assert.deepEqual(Object.keys(before).filter((name) => before[name] === 0), [], "Give each table a row above");
+
+    await resetOutbox(outbox);
+    const left = Object.entries(await countRows(database)).filter(([, rows]) => rows > 0);
+    const { migrations, migrations_additive } = before;
+    assert.deepEqual(Object.fromEntries(left), { migrations, migrations_additive, notes: 1 });
+  },
+
+  "the same test passes twice, with new delivery ids": async (given) => {
+    const outbox = given.outbox([
+      onOrder("stock", () => {}, { ordered: true, rateLimit: { max: 1, per: { hours: 1 } } }),
+      onOrder("mail", () => {}, { eager: true }),
+    ]);
+    const billing = billingOf(outbox);
+    const ids = new Set<string>();
+    for (let run = 0; run < 2; run++) {
+      await outbox.transaction((tx) => fire(tx, order(), { dedupeKey: "1" }));
+      await assertFired(outbox, OrderPlaced, { times: 1 });
+      assert.equal((await given.row("mail")).status, "succeeded");
+      assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+      assert.equal(await receiveMessage(billing, message()), "processed");
+      await backgroundWork(outbox);
+      assert.equal((await countRows(given.database)).receivers, 2);
+      for (const { id } of await given.rows()) ids.add(id);
+      await pause(outbox, { receiver: "mail" });
+      await resetOutbox(outbox);
+    }
+    assert.equal(ids.size, 4);
+  },
+
+  "waits for background work and for what it fires, unless the signal aborts": async (given) => {
+    const gate = Promise.withResolvers<void>();
+    const handled: number[] = [];
+    const again = onOrder("again", async ({ orderId }, ctx) => {
+      await gate.promise;
+      if (orderId < 3) await fire(ctx, order(orderId + 1));
+      handled.push(orderId);
+    }, { mode: "on-commit" });
+    const outbox = given.outbox([again], { settings: { afterCommit: "background" } });
+    await given.database.begin((client) => fire(joinTransaction(outbox, client), order(1)));
+    const stop = new AbortController();
+    const aborted = resetOutbox(outbox, { signal: stop.signal });
+    stop.abort();
+    await assert.rejects(aborted, { name: "AbortError" });
+    await assertFired(outbox, OrderPlaced, { times: 1 });
+
+    const resetting = resetOutbox(outbox);
+    gate.resolve();
+    await resetting;
+    assert.deepEqual(handled.toSorted(), [1, 2, 3]);
+    await given.nothing();
+  },
+
+  "refuses until the relay has stopped": async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    await given.fire(outbox, order());
+    await using relay = await given.relay(outbox);
+    await assert.rejects(resetOutbox(outbox), /while the relay of lane default is running.*Abort its signal/);
+    await assertFired(outbox, OrderPlaced, { times: 1 });
+    await relay.stop();
+    await resetOutbox(outbox);
+    await given.nothing();
+  },
+
+  "refuses until a consumer has stopped": async (given) => {
+    const outbox = given.outbox([]);
+    const stop = new AbortController();
+    const consuming = runConsumer(billingOf(outbox), inProcessBroker(), { signal: stop.signal });
+    await assert.rejects(resetOutbox(outbox), /while consumer "billing" is running/);
+    stop.abort();
+    await consuming;
+    await resetOutbox(outbox);
+  },
+
+  "forgets a relay that failed": async (given) => {
+    const outbox = given.outbox([]);
+    const { workers } = coreOf(outbox, "read its health").liveness;
+    await assert.rejects(runRelay(outbox, { concurrency: 0 }), RangeError);
+    assert.equal(workers.failures.length, 1);
+    await resetOutbox(outbox);
+    assert.deepEqual(workers.failures, []);
+  },
+
+  "refuses inside a transaction or receiver, and with invalid arguments": async (given) => {
+    const refuses = (): Promise<void> => assert.rejects(resetOutbox(outbox), /inside a transaction or receiver/);
+    const outbox = given.outbox([onOrder("stock", refuses)]);
+    await given.fire(outbox, order());
+    await outbox.transaction(refuses);
+    assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
+    await assert.rejects(resetOutbox(outbox, { allowOutsideTests: "false" as never }), /allowOutsideTests/);
+    await assert.rejects(resetOutbox(outbox, { force: true } as never), /force/);
+    await assert.rejects(resetOutbox(outbox.storage as never), /must be an outbox/);
+    await assertFired(outbox, OrderPlaced, { times: 1 });
+  },
+};
