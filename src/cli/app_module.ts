@@ -1,6 +1,7 @@
 /** Finds the application among a module's exports, and checks that it is an outbox. */
 import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
 import type { Storage } from "../storage/storage.ts";
+import { INSTALL_ADVICE } from "../util/copies.ts";
 import { warnOfUnloadedUrl } from "./env_files.ts";
 import { ModuleLoadError } from "./load_advice.ts";
 
@@ -103,7 +104,8 @@ export function requireOutbox(value: unknown, name: string): Outbox {
     if (isAnyOutbox(value)) {
       throw new Error(
         `Cannot use the application "${name}": its outbox was made by another copy of @owed/outbox than this relay; ` +
-          `run the relay of the copy that it imports, and without a loader such as tsx that compiles packages again`,
+          `run the relay of the copy that it imports, and without a loader such as tsx that compiles packages again. ` +
+          INSTALL_ADVICE,
       );
     }
   }

@@ -35,6 +35,11 @@ export function recordOrigin<T extends object>(declaration: T): T {
   return declaration;
 }
 
+/** Advice for errors that arise when the library is installed twice. */
+export const INSTALL_ADVICE: string =
+  "Install only one copy: in a workspace, list @owed/outbox only in the root package.json, because packages with " +
+  "different versions of Hono or another peer dependency each get their own";
+
 /** Advice for errors that arise when a module is evaluated twice. */
 export const RELOAD_ADVICE: string =
   "If a hot reload or a bundler, as in Next.js, evaluates your modules more than once, " +
@@ -47,7 +52,7 @@ export function otherCopyHint(value: unknown): string {
     const origin = origins.get(object) ??
       Object.getOwnPropertySymbols(object).find((key) => key.description === thisCopy.description);
     if (origin !== undefined && origin !== thisCopy) {
-      return `. This one comes from another copy of @owed/outbox: install only one version. ${RELOAD_ADVICE}`;
+      return `. This one comes from another copy of @owed/outbox. ${INSTALL_ADVICE}. ${RELOAD_ADVICE}`;
     }
   }
   return "";
