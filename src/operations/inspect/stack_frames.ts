@@ -2,8 +2,8 @@
 
 import { escapedLines } from "../../util/escape.ts";
 
-/** An installed copy, wherever the process that recorded the stack was deployed. */
-const INSTALLED = /[\\/](@owed[\\/]outbox|@jsr[\\/]owed__outbox)[\\/]/;
+/** An installed or unpacked package, wherever the process that recorded the stack was deployed. */
+const INSTALLED = /[\\/](@owed[\\/]outbox|@jsr[\\/]owed__outbox|owed[\\/]esm)[\\/]/;
 const RUNTIME = /[( ](node:|ext:|native[:)]|<anonymous>\)|index \d+\)|unknown\))/;
 /** This copy's source folder; undefined in a bundle. Read from a stack, because Jest rejects `import.meta`. */
 const SOURCE_ROOT = /(?:file:\/\/|\(|at )((?:\/|\w:\\).*[\\/])operations[\\/]inspect[\\/]stack_frames\.[jt]s/

@@ -131,11 +131,12 @@ export function messagePageTests(backend: Backend): void {
         "  at run (C:\\app\\node_modules\\@owed\\outbox\\dist\\run.js:1:1)",
         "  at AsyncLocalStorage.run (node:async_hooks:1:1)",
         "  at https://jsr.io/@owed/outbox/0.2.0/src/run.ts:1:1",
+        "  at run (file:///app/owed/esm/chunk-VXGQHTW3.js:1:1)",
         "Caused by: Error",
       ];
       assert.deepEqual(
         foldStack(text.join("\n")).flatMap(({ lines, summary }) => summary ?? lines),
-        [...text.slice(0, 3), "  … 3 frames in owed", text[6]],
+        [...text.slice(0, 3), "  … 4 frames in owed", text[7]],
       );
     });
   });

@@ -1,0 +1,93 @@
+/**
+ * Compiles the entry points of deno.json to JavaScript and declaration files.
+ *
+ * Package managers run this folder's scripts where Deno may be missing: hence plain JavaScript, not `deno pack`.
+ * They use the system's Node, even for a Deno or Bun project. esbuild and tsc work on Node 18, which Debian 12
+ * and Ubuntu 24.04 ship, while rolldown needs 20.19 and tsdown 22.18.
+ * @module
+ */
+import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { runTool } from "./run_tool.mjs";
+
+/** The repository's folder, which must be the working directory. */
+export const root = fileURLToPath(new URL("../..", import.meta.url));
+
+const readJson = (name) => JSON.parse(readFileSync(join(root, name), "utf8"));
+
+/** The repository's package.json. */
+export const sourceManifest = readJson("package.json");
+
+/** @type {Record<string, string>} The source file of each entry point. */
+export const entryPoints = readJson("deno.json").exports;
+
+const ESBUILD = { name: "esbuild", version: sourceManifest.devDependencies.esbuild, executable: "esbuild" };
+const TSC = { name: "typescript", version: sourceManifest.devDependencies.typescript, executable: "tsc" };
+const TSC_OPTIONS = ["--ignoreConfig", "--module", "nodenext", "--target", "es2023", "--lib", "esnext"];
+
+/** With this line in the declarations, applications need no `lib` setting. */
+const DISPOSABLE_LIB = '/// <reference lib="esnext.disposable" />\n';
+
+/** @param {string} folder receives the output, in place of what it holds */
+export function compile(folder) {
+  rmSync(folder, { recursive: true, force: true });
+  bundle(folder);
+  emitDeclarations(folder);
+
+  const declarations = reachableDeclarations(folder);
+  for (const file of readdirSync(folder, { recursive: true })) {
+    const path = resolve(folder, file);
+    if (path.endsWith(".js")) writeFileSync(path, restoreClassNames(readFileSync(path, "utf8")));
+    else if (declarations.has(path)) writeFileSync(path, DISPOSABLE_LIB + readFileSync(path, "utf8"));
+    else if (path.endsWith(".d.ts")) rmSync(path);
+  }
+}
+
+/** Loading a file per source module would double the import time. Entry points share chunks, and so their state. */
+function bundle(folder) {
+  runTool(ESBUILD, [
+    ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", "--target=es2023"],
+    // The application's tsconfig.json may be in a parent folder.
+    ...[`--outdir=${folder}`, "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
+    ...Object.values(entryPoints),
+  ]);
+}
+
+function emitDeclarations(folder) {
+  // `bun add --trust` builds inside node_modules, where tsc emits only the files that it is given, not their imports.
+  const sources = readdirSync("src", { recursive: true }).filter((file) => file.endsWith(".ts"));
+  const listPath = join(folder, "sources.txt");
+  writeFileSync(listPath, [...Object.values(entryPoints), ...sources.map((file) => join("src", file))].join("\n"));
+  runTool(TSC, [
+    ...TSC_OPTIONS,
+    // `deno task check` checks the types. Public types are explicit, so emitting them needs no installed dependency.
+    ...["--declaration", "--emitDeclarationOnly", "--noCheck", "--outDir", folder, "--rootDir", "."],
+    `@${listPath}`,
+  ]);
+  rmSync(listPath);
+}
+
+/**
+ * esbuild names a class `_Name` if it refers to itself. Its `--keep-names` would add a call for every function, which
+ * keeps an application's bundler from dropping the unused ones.
+ */
+function restoreClassNames(text) {
+  for (const [, name] of text.matchAll(/^var (\w+) = class _\1 /gm)) {
+    text = text.replace(new RegExp(`\\b_${name}\\b`, "g"), name);
+  }
+  return text;
+}
+
+/** The absolute paths of the declaration files that the entry points import, directly or not. */
+function reachableDeclarations(folder) {
+  const roots = Object.values(entryPoints).map((entry) => resolve(folder, `${entry.slice(0, -".ts".length)}.d.ts`));
+  // Not a pipe: under Bun, tsc can exit before it has written the whole list to one.
+  const listPath = join(folder, "declarations.txt");
+  const list = openSync(listPath, "w");
+  runTool(TSC, [...TSC_OPTIONS, "--listFilesOnly", ...roots], list);
+  closeSync(list);
+  const lines = readFileSync(listPath, "utf8").trim().split("\n");
+  rmSync(listPath);
+  return new Set(lines.map((line) => resolve(line.trim())));
+}

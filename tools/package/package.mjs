@@ -1,0 +1,99 @@
+/**
+ * Builds the package that users install and that a release publishes to npm: `npm run package`.
+ *
+ * One archive serves every runtime. Package managers install it as it is. Deno cannot, so a Deno project unpacks it
+ * and makes the folder a member of its workspace.
+ * @module
+ */
+import { cpSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { basename, join } from "node:path";
+import process from "node:process";
+import { compile, entryPoints, root, sourceManifest } from "./compile.mjs";
+import { runTool } from "./run_tool.mjs";
+
+/** Writes the archive, even on a machine that has only Deno or Bun. This version runs on Node 18. */
+const NPM = { name: "npm", version: "10.9.4", executable: "npm" };
+
+/** Not `dist` or `lib`, which projects leave out of their commits and images. */
+const CODE = "esm";
+
+/** An import or re-export of another source file, which tsc writes on one line. */
+const RELATIVE_IMPORT = /^(?:import|export) .*"(?<path>\.[^"]+)\.ts";$/gm;
+
+const { name, version } = sourceManifest;
+
+/** Not `.tgz`, which many projects ignore. */
+const archive = join(root, `owed-${version}.tar.gz`);
+
+process.chdir(root);
+const staging = realpathSync(mkdtempSync(join(tmpdir(), "owed-package-")));
+try {
+  compile(join(staging, CODE));
+  for (const file of ["bin", "README.md", "CHANGELOG.md", "LICENSE"]) {
+    cpSync(file, join(staging, file), { recursive: true });
+  }
+  // Earlier releases documented `bun node_modules/@owed/outbox/relay.ts` as the command.
+  write("relay.ts", 'import "./bin/owed.js";\n');
+  addDenoFiles();
+  writeJson("package.json", npmManifest());
+
+  runTool(NPM, ["pack", staging, "--pack-destination", staging, "--loglevel=error"], "ignore");
+  cpSync(join(staging, `owed-outbox-${version}.tgz`), archive);
+  console.log(`Built ${archive}`);
+} finally {
+  rmSync(staging, { recursive: true, force: true });
+}
+
+/** The repository's manifest, without what only builds and tests the source. */
+function npmManifest() {
+  const { private: _private, scripts: _scripts, devDependencies, ...published } = sourceManifest;
+  return {
+    ...published,
+    files: readdirSync(staging).sort(),
+    sideEffects: ["./bin/owed.js", "./relay.ts", compiled("./relay.ts")],
+    exports: mapValues(entryPoints, compiled),
+    // A Deno workspace ignores its members' peer dependencies, but installs these.
+    devDependencies: mapValues(published.peerDependencies, (_, peer) => devDependencies[peer]),
+  };
+}
+
+/** Adds what the unpacked folder needs in a Deno project. */
+function addDenoFiles() {
+  // Outside node_modules, Deno finds a declaration file only where a comment names it.
+  for (const file of Object.values(entryPoints).map(compiled)) {
+    write(file, `// @ts-self-types="./${basename(file, ".js")}.d.ts"\n${read(file)}`);
+  }
+  for (const file of readdirSync(staging, { recursive: true }).filter((file) => file.endsWith(".d.ts"))) {
+    write(file, read(file).replace(RELATIVE_IMPORT, '// @ts-types="$<path>.d.ts"\n$&'));
+  }
+  writeJson("deno.json", {
+    name,
+    version,
+    exports: mapValues(entryPoints, compiled),
+    // Keeps the project's `deno check`, `deno fmt` and `deno lint` out of this folder.
+    exclude: ["."],
+  });
+  write(".gitignore", "# Commit these files, even if the project ignores names such as *.js.\n!*\n/node_modules\n");
+}
+
+/** The path in the package of an entry point's JavaScript. */
+function compiled(source) {
+  return source.replace(/^\.\/(.*)\.ts$/, `./${CODE}/$1.js`);
+}
+
+function mapValues(record, change) {
+  return Object.fromEntries(Object.entries(record).map(([key, value]) => [key, change(value, key)]));
+}
+
+function read(file) {
+  return readFileSync(join(staging, file), "utf8");
+}
+
+function write(file, text) {
+  writeFileSync(join(staging, file), text);
+}
+
+function writeJson(file, value) {
+  write(file, `${JSON.stringify(value, null, 2)}\n`);
+}
