@@ -1,4 +1,5 @@
-# Publishes to JSR when a version tag is pushed and both tiers of tests pass. A manual run stops after the dry run.
+# Publishes to JSR, npm and the GitHub release when a version tag is pushed and both tiers of tests pass.
+# A manual run checks and builds, but publishes nothing.
 name: Publish
 on:
   push:
@@ -36,3 +37,32 @@ jobs:
         run: deno task check
       - if: github.event_name == 'push'
         run: deno task publish
+  npm:
+    needs: jsr # which checks the tag
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write # to create the release
+      id-token: write # npm authenticates a trusted publisher with OIDC
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          registry-url: https://registry.npmjs.org
+      - name: Name the repository, which npm compares with the publisher
+        run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
+      - run: npm run package
+      - name: Attach the package to the GitHub release
+        if: github.event_name == 'push'
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh release view "$GITHUB_REF_NAME" || gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes
+          gh release upload "$GITHUB_REF_NAME" ./owed-*.tar.gz --clobber
+      # Last, because it is the one step that cannot be repeated.
+      - if: github.event_name == 'push'
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+        run: npm publish ./owed-*.tar.gz --access public
