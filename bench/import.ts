@@ -1,5 +1,6 @@
 /**
- * Compares the install size and import time of the packed library with pg-boss's, each with its Postgres driver.
+ * Compares the built package with pg-boss, each with its Postgres driver: install size, start-up and type checking.
+ * Deno gets the unpacked archive, as in the manual.
  *
  * Usage: deno run -A bench/import.ts [rounds]
  * @module
@@ -10,6 +11,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
+import manifest from "../package.json" with { type: "json" };
 import { VERSION } from "../src/version.ts";
 import { nodePath } from "../tests/support/node.ts";
 import { bunPath, installTools } from "../tools/install.ts";
@@ -17,50 +19,94 @@ import { installedBytes } from "./harness/installed_bytes.ts";
 import { median } from "./harness/statistics.ts";
 import peers from "./peers/package.json" with { type: "json" };
 
-const MEASURE = `
-const cpu = process.cpuUsage(), start = performance.now();
-await import(\`./\${process.argv[2]}\`);
-const elapsed = performance.now() - start, { user, system } = process.cpuUsage(cpu);
-console.log(JSON.stringify({ elapsed, CPU: (user + system) / 1000 }));`;
+const POSTGRES_URL = "postgres://127.0.0.1/unused";
+
+/** Equal applications. Running one only loads its imports, because nothing calls `main`. */
+const OWED_APP = `
+import { createOutbox, event, fire, receiver, runRelay } from "@owed/outbox";
+import { postgresStorage } from "@owed/outbox/postgres";
+import postgres from "postgres";
+export async function main() {
+  const Placed = event<{ id: number }>("placed");
+  const receivers = [receiver(Placed, "mail", ({ id }) => console.log(id))];
+  const outbox = createOutbox({ storage: postgresStorage("${POSTGRES_URL}", { driver: postgres }), receivers });
+  await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
+  await runRelay(outbox);
+}`;
+const BOSS_APP = `
+import { PgBoss } from "pg-boss";
+export async function main() {
+  const boss = await new PgBoss("${POSTGRES_URL}").start();
+  await boss.send("placed", { id: 1 });
+  await boss.work<{ id: number }>("placed", async ([job]) => console.log(job.data.id));
+}`;
+
+const BOSS = `pg-boss@${peers.dependencies["pg-boss"]}`;
+const root = fileURLToPath(new URL("..", import.meta.url));
+const archive = join(root, `owed-${VERSION}.tar.gz`);
 
 const rounds = Number(process.argv[2] ?? 21);
 if (!Number.isInteger(rounds) || rounds < 1) throw new RangeError("Expected a positive number of rounds");
 installTools();
-const runtimes = { Node: [nodePath()], Deno: [Deno.execPath(), "run", "-A"], Bun: [bunPath] };
 // npm chooses versions by their `engines`, so it must run on a supported Node.
 process.env.PATH = `${dirname(nodePath())}${delimiter}${process.env.PATH}`;
 
 const workspace = mkdtempSync(join(tmpdir(), "owed-import-"));
 try {
-  run(workspace, ["npm", "pack", fileURLToPath(new URL("..", import.meta.url))]);
-  const tarball = join(workspace, `owed-outbox-${VERSION}.tgz`);
-  const owed = install("owed", [tarball, "postgres@3"], ["@owed/outbox", "@owed/outbox/postgres", "postgres"]);
-  const boss = install("pg-boss", [`pg-boss@${peers.dependencies["pg-boss"]}`], ["pg-boss"]);
+  run(root, ["npm", "run", "package"]);
+  const owed = installWithNpm(OWED_APP, [archive, "postgres@3"]);
+  const withoutLibsql = installWithNpm(OWED_APP, ["--omit=optional", archive, "postgres@3"]);
+  const boss = installWithNpm(BOSS_APP, [BOSS]);
 
   console.log("| Figure | owed | pg-boss | Ratio |\n| --- | ---: | ---: | ---: |");
-  printRow("Install, MB", [[installedBytes(owed) / 1e6, installedBytes(boss) / 1e6]]);
-  for (const [name, command] of Object.entries(runtimes)) {
-    // Deno would load a literal specifier before the clock starts.
-    const measure = (cwd: string): { elapsed: number; CPU: number } =>
-      JSON.parse(run(cwd, [...command, "measure.js", "imports.js"]));
-    // The first round fills the runtime's caches.
-    const pairs = Array.from({ length: rounds + 1 }, () => [measure(owed), measure(boss)] as const).slice(1);
-    for (const time of ["elapsed", "CPU"] as const) {
-      printRow(`${name}, ${time} ms`, pairs.map(([ours, theirs]) => [ours[time], theirs[time]]));
-    }
-  }
+  const megabytes = (folder: string): number => installedBytes(folder) / 1e6;
+  printRow("Default install, MB", [[megabytes(owed), megabytes(boss)]]);
+  printRow("Install without libSQL, MB", [[megabytes(withoutLibsql), megabytes(boss)]]);
+
+  compareTimes("Deno start-up", [Deno.execPath(), "run", "-A", "app.ts"], ...installWithDeno());
+  compareTimes("Bun start-up", [bunPath, "app.ts"], owed, boss);
+  compareTimes("Node start-up", [nodePath(), "app.ts"], owed, boss);
+
+  const compiler = (["typescript", "@types/node"] as const).map((name) => `${name}@${manifest.devDependencies[name]}`);
+  for (const folder of [owed, boss]) run(folder, ["npm", "install", "--no-audit", ...compiler]);
+  const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node"];
+  compareTimes("tsc", [nodePath(), "node_modules/typescript/bin/tsc", ...flags, "app.ts"], owed, boss);
 } finally {
   rmSync(workspace, { recursive: true, force: true });
 }
 
-function install(name: string, packages: readonly string[], imports: readonly string[]): string {
-  const folder = join(workspace, name);
-  mkdirSync(folder);
-  writeFileSync(join(folder, "package.json"), '{ "type": "module" }');
-  writeFileSync(join(folder, "imports.js"), imports.map((specifier) => `import "${specifier}";\n`).join(""));
-  writeFileSync(join(folder, "measure.js"), MEASURE);
-  run(folder, ["npm", "install", "--omit=optional", "--no-audit", ...packages]);
+function createProject(files: Readonly<Record<string, string>>): string {
+  const folder = mkdtempSync(join(workspace, "app-"));
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(folder, name), text);
   return folder;
+}
+
+function installWithNpm(app: string, args: readonly string[]): string {
+  const folder = createProject({ "app.ts": app, "package.json": '{ "type": "module" }' });
+  run(folder, ["npm", "install", "--no-audit", ...args]);
+  return folder;
+}
+
+function installWithDeno(): [owed: string, boss: string] {
+  const owed = createProject({ "app.ts": OWED_APP, "deno.json": '{ "workspace": ["./owed"] }' });
+  mkdirSync(join(owed, "owed"));
+  run(owed, ["tar", "-xzf", archive, "-C", "owed", "--strip-components=1"]);
+  run(owed, [Deno.execPath(), "add", "npm:postgres@3"]);
+  const boss = createProject({ "app.ts": BOSS_APP, "deno.json": "{}" });
+  run(boss, [Deno.execPath(), "add", `npm:${BOSS}`]);
+  return [owed, boss];
+}
+
+/** Times the whole process, in the two projects by turns. */
+function compareTimes(figure: string, command: readonly string[], owed: string, boss: string): void {
+  const elapsedMs = (cwd: string): number => {
+    const start = performance.now();
+    run(cwd, command);
+    return performance.now() - start;
+  };
+  // The first round fills the runtime's caches.
+  const pairs = Array.from({ length: rounds + 1 }, () => [elapsedMs(owed), elapsedMs(boss)] as const).slice(1);
+  printRow(`${figure}, ms`, pairs);
 }
 
 function run(cwd: string, [command, ...args]: readonly string[]): string {
