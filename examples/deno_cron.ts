@@ -2,7 +2,7 @@
  * Runs on Deno Deploy without a relay. A request delivers its own events after it has responded, and a cron picks up
  * retries and interrupted work. See docs/operations/serverless.md.
  *
- * 1. Copy this file and deno_cron_outbox.ts to your project's root, and run `deno add npm:postgres npm:hono`.
+ * 1. Copy this file and deno_cron_outbox.ts to your project's root. They need the npm packages postgres and hono.
  * 2. Attach a Postgres database to the app. Deploy sets DATABASE_URL, to a separate database for each branch.
  * 3. Set the app's pre-deploy command to `deno run -A deno_cron.ts migrate`, which also creates the `orders` table.
  * 4. Set MAIL_URL to post receipts there. Without it, they are printed.

@@ -9,11 +9,12 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { packageOf, readText } from "../support/source_files.ts";
 import { type Example, examples } from "../support/doc_examples.ts";
-import { commandsOf, definesTheAlias } from "./guide.ts";
-import { freshClone, root, run, workspace } from "./project.ts";
+import { aliasesOf, commandsOf, definesTheAlias } from "./guide.ts";
+import { buildPackage, freshClone, root, run, workspace } from "./project.ts";
 
 const all = examples();
 const clone = await freshClone();
+await buildPackage(clone);
 const imported = all.flatMap(({ code }) => [...code.matchAll(/^(?:import|\}) .*?"([^"]+)";$/gm)])
   .flatMap(([, specifier]) => packageOf(specifier!) ?? []);
 const { dependencies, peerDependencies, devDependencies } = JSON.parse(readText("package.json"));
@@ -24,7 +25,7 @@ const PACKAGES = [...new Set(imported), "@types/pg"].filter((name) => name !== "
 const fileOf = (example: Example) => `example_${all.indexOf(example)}.ts`;
 
 async function install(cwd: string, heading: string): Promise<void> {
-  await run(cwd, "sh", "-ec", commandsOf(heading).replaceAll("/path/to/owed", clone));
+  await run(cwd, "sh", "-ec", commandsOf(heading, clone));
 }
 
 function writeSources(cwd: string, chosen: readonly Example[]): void {
@@ -79,7 +80,7 @@ describe("the documentation's examples", { concurrency: 2 }, () => {
     });
 
     it("pass deno check", () => assertCompiles(cwd, "deno", "check", "--quiet", "entry_points.ts", ...all.map(fileOf)));
-    definesTheAlias(cwd, "Deno");
+    definesTheAlias(cwd, aliasesOf("Deno")[0]!);
     runsExamples(cwd, all, "deno", "run", "-A");
   });
 
@@ -97,16 +98,16 @@ describe("the documentation's examples", { concurrency: 2 }, () => {
     it("pass bun check", () => assertCompiles(cwd, "bun", "check"));
     it("pass the project's tsc with exactOptionalPropertyTypes", () =>
       assertCompiles(cwd, "node_modules/.bin/tsc", "--exactOptionalPropertyTypes"));
-    definesTheAlias(cwd, "Bun");
+    definesTheAlias(cwd, aliasesOf("Bun")[0]!);
     runsExamples(cwd, chosen, "bun");
   });
 });
 
-it("asks for a module in a new Bun project, which lacks the example shop's dependencies", async () => {
+it("asks for a module in a Bun project with a Git URL, which lacks the example shop's dependencies", async () => {
   const cwd = join(workspace, "bare-bun");
   mkdirSync(cwd);
   await run(cwd, "bun", "init", "--yes");
-  await install(cwd, "Bun");
+  await run(cwd, "bun", "add", `git+file://${clone}`);
   const output = await run(cwd, "sh", "-c", 'bun run --bun owed check 2>&1; echo "exit code $?"');
   assert.match(output, /does not load; name the module that exports your outbox, as \.\/outbox\.ts/);
   assert.match(output, /^exit code 1$/m);

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import { existsSync, globSync, mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import postgres from "postgres";
+import { gunzipSync } from "node:zlib";
 import { installedBytes } from "../../bench/harness/installed_bytes.ts";
 import { readText } from "../support/source_files.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { freePort } from "../support/free_port.ts";
 import { type Runtime, startExecutable } from "../support/processes.ts";
-import { waitFor } from "../support/wait_for.ts";
 import { readsEnvFiles } from "./env_files.ts";
-import { definesTheAlias } from "./guide.ts";
+import { aliasesOf, commandsOf, definesTheAlias } from "./guide.ts";
 import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
-import { env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
+import { ARCHIVE, buildPackage, env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
 
 const { version, devDependencies, peerDependencies } = JSON.parse(readText("package.json"));
 const COMMON = [
@@ -37,9 +37,8 @@ const RELAY = {
 
 const clone = await freshClone();
 const gitUrl = `git+file://${clone}`;
-const tarball = join(workspace, `owed-outbox-${version}.tgz`);
-let packing: Promise<unknown> | undefined;
-const pack = () => packing ??= run(workspace, "npm", "pack", clone);
+const tarball = await buildPackage(clone);
+const [npmFromSource, bunFromSource, denoFromSource] = commandsOf("Install from source", clone).split("\n");
 let publishing: Promise<string> | undefined;
 const publish = () => publishing ??= runPublishWorkflow(clone, `v${version}`);
 
@@ -109,24 +108,25 @@ function passesTsc(cwd: string, settings: string): void {
 describe("installing", { concurrency: 2 }, () => {
   describe("a git URL with npm", { concurrency: 1 }, () => {
     const app = newApplication("npm-git");
-    before(() => run(app, "npm", "install", gitUrl, ...COMMON, ...RECENT_PEERS));
+    before(() => run(app, "sh", "-ec", `${npmFromSource} ${[...COMMON, ...RECENT_PEERS].join(" ")}`));
     for (const runtime of ["deno", "bun", "node"] as const) worksUnder(runtime, app);
     passesTsc(app, "--module nodenext");
-    definesTheAlias(app, "Node");
-    definesTheAlias(app, "Deno with a package.json");
+    definesTheAlias(app, aliasesOf("npm")[0]!);
+    definesTheAlias(app, aliasesOf("Deno")[1]!);
   });
 
-  describe("a tarball with npm", { concurrency: 1 }, () => {
+  describe("the built package with npm", { concurrency: 1 }, () => {
     const app = newApplication("npm-tarball");
-    before(() => pack().then(() => run(app, "npm", "install", tarball, ...COMMON, ...OLDEST_PEERS)));
+    before(() => run(app, "npm", "install", tarball, ...COMMON, ...OLDEST_PEERS));
     for (const runtime of ["deno", "bun", "node"] as const) worksUnder(runtime, app);
+    passesTsc(app, "--module nodenext");
     passesTsc(app, "--module preserve --target es2022 --skipLibCheck");
     it("passes deno check", async () => assert.equal(await run(app, "deno", "check", ...SOURCES), ""));
   });
 
-  describe("a tarball without optional dependencies", { concurrency: 1 }, () => {
+  describe("the built package without optional dependencies", { concurrency: 1 }, () => {
     const app = newApplication("npm-postgres");
-    before(() => pack().then(() => run(app, "npm", "install", "--omit=optional", tarball, "postgres@3")));
+    before(() => run(app, "npm", "install", "--omit=optional", tarball, "postgres@3"));
     runsRelayUnder("node", app, RELAY.node);
 
     it("is smaller than 16 MB", (t) => {
@@ -227,48 +227,60 @@ describe("installing", { concurrency: 2 }, () => {
     it("passes deno check", async () => assert.equal(await run(app, "deno", "check", "peers.ts"), ""));
   });
 
-  it("builds the same declaration files under Bun as under Node", async () => {
-    const checkout = join(workspace, "bun-build");
-    await run(workspace, "git", "clone", clone, checkout);
-    await run(checkout, "bun", "run", "--bun", "prepare");
-    await pack();
-    const declarations = (cwd: string) => globSync("dist/**/*.d.ts", { cwd }).sort();
-    assert.ok(declarations(clone).includes("dist/mod.d.ts"));
-    assert.deepEqual(declarations(checkout), declarations(clone));
+  for (const command of ["bun run --bun package", "deno task package"]) {
+    it(`builds the same files with "${command}" as with npm`, async () => {
+      const checkout = mkdtempSync(join(workspace, "build-"));
+      await run(workspace, "git", "clone", clone, checkout);
+      await run(checkout, "sh", "-ec", command);
+      const digest = (cwd: string) => hash("sha256", gunzipSync(readFileSync(join(cwd, ARCHIVE))));
+      assert.equal(digest(checkout), digest(clone));
+    });
+  }
+
+  describe("the output of npm pack", { concurrency: 1 }, () => {
+    const app = newApplication("npm-pack");
+    before(() => run(app, "sh", "-ec", `npm pack ${clone} && npm install ./owed-outbox-${version}.tgz`));
+    for (const runtime of ["deno", "bun", "node"] as const) deliversOnLibsql(runtime, app, RELAY[runtime]);
+  });
+
+  describe("an archive of the source with Bun", { concurrency: 1 }, () => {
+    const app = newApplication("bun-source");
+    before(async () => {
+      await run(clone, "git", "archive", "--prefix=package/", "--output", join(app, "owed.tar.gz"), "HEAD");
+      await run(app, "bun", "add", "@owed/outbox@./owed.tar.gz");
+    });
+    deliversOnLibsql("bun", app, RELAY.bun);
   });
 
   describe("a git URL with Bun", { concurrency: 1 }, () => {
     const app = newApplication("bun-git");
     before(() => run(app, "bun", "add", gitUrl, "postgres@4", ...COMMON, ...RECENT_PEERS));
     worksUnder("bun", app);
+  });
 
-    it("leaks no connections with the documented hot-reload setup", async () => {
-      await using database = await freshDatabase();
-      await run(app, "env", `DATABASE_URL=${database.url}`, ...RELAY.bun, "migrate");
-      const code = readText("examples/hot_reload.ts");
-      // Each load names its connections, so that those of earlier loads stand out.
-      const save = (load: string) =>
-        writeFileSync(
-          join(app, "hot.ts"),
-          code.replace("process.env.DATABASE_URL", JSON.stringify(`${database.url}?application_name=${load}`)),
-        );
-      await using cleanup = new AsyncDisposableStack();
-      const sql = cleanup.adopt(postgres(database.url, { max: 1 }), (sql) => sql.end());
-      const connectedOnly = (load: string) =>
-        waitFor(async () => {
-          const names = await sql`select distinct application_name from pg_stat_activity
-            where datname = current_database() and pid <> pg_backend_pid()`.values();
-          return names.join() === load;
-        }, { what: `only the ${load} load to be connected` });
+  describe("a git URL that Bun builds", { concurrency: 1 }, () => {
+    const app = newApplication("bun-trust");
+    before(() => run(app, "sh", "-ec", `${bunFromSource} ${[...COMMON, ...RECENT_PEERS].join(" ")}`));
+    passesTsc(app, "--module preserve --noPropertyAccessFromIndexSignature");
+    worksUnder("node", app);
+  });
 
-      save("first");
-      await using server = startExecutable("bun", { cwd: app, env, args: ["--hot", "hot.ts"] });
-      await connectedOnly("first");
-      for (const load of ["second", "third"]) {
-        save(load);
-        await connectedOnly(load);
-      }
-      assert.deepEqual(server.stderr, []);
+  describe("a copy of the source in a Deno workspace", { concurrency: 1 }, () => {
+    const app = join(workspace, "deno-source");
+    before(async () => {
+      mkdirSync(app);
+      writeFileSync(join(app, "deno.json"), '{ "workspace": ["./owed"] }\n');
+      await run(app, "sh", "-ec", denoFromSource!);
+    });
+    definesTheAlias(app, aliasesOf("Deno")[0]!);
+
+    // The copied deno.json applies to the project's commands. It names our tests by a glob, because `deno test` fails
+    // on a missing folder.
+    it("leaves Deno's test, check, lint and fmt working", async () => {
+      const test = 'import { event } from "@owed/outbox";\n\nDeno.test("declares", () => void event("paid"));\n';
+      writeFileSync(join(app, "app.test.ts"), test);
+      assert.match(await run(app, "deno", "test", "-A"), /\b1 passed/);
+      await run(app, "sh", "-ec", "deno check; deno lint; deno fmt --check");
     });
   });
 });

@@ -17,6 +17,7 @@ import { transform } from "esbuild";
 import { readText } from "../support/source_files.ts";
 import { installPackage } from "../support/debian.ts";
 import { run, workspace } from "./project.ts";
+import { publishScripts } from "./publish_workflow.ts";
 
 interface Registry {
   /** The value for `JSR_URL`. */
@@ -38,8 +39,6 @@ export async function runPublishWorkflow(repository: string, tag: string): Promi
   installPackage({ name: "jq", aptPackage: "jq", program: "/{usr,usr/local,opt/homebrew}/bin/jq" });
   const checkout = join(workspace, `release-${tag}`);
   await run(workspace, "git", "clone", repository, checkout);
-  const parse = "console.log(JSON.stringify(Bun.YAML.parse(await Bun.file('.github/workflows/publish.yml').text())))";
-  const steps: { run?: string }[] = JSON.parse(await run(checkout, "bun", "--eval", parse)).jobs.jsr.steps;
 
   let upload: Uint8Array | undefined;
   const registry = await listen(async (request, response) => {
@@ -48,9 +47,9 @@ export async function runPublishWorkflow(repository: string, tag: string): Promi
     response.end(JSON.stringify({ id: "1", status: "success", error: null }));
   });
   try {
-    for (const { run: script } of steps) {
+    for (const script of await publishScripts("jsr")) {
       // CI runs that task anyway. It takes minutes, checks the types, and changes no file.
-      if (script === undefined || script === "deno task check") continue;
+      if (script === "deno task check") continue;
       // Authentication and provenance would need GitHub.
       const local = script.replace("task publish", "$& --token=test --no-provenance --no-check --allow-slow-types");
       await run(checkout, "env", `JSR_URL=${registry.url}`, `GITHUB_REF_NAME=${tag}`, "bash", "-e", "-c", local);

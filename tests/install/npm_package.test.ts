@@ -1,6 +1,6 @@
 /**
  * Builds the npm package for every change. Emitting declarations can fail on code that `deno check` accepts, such as
- * an inferred return type that names an unexported interface. `install.slow.test.ts` covers each way to install it.
+ * an inferred return type that names an unexported interface. The slow files cover each way to install it.
  * @module
  */
 import assert from "node:assert/strict";
@@ -8,7 +8,7 @@ import { globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { readText } from "../support/source_files.ts";
-import { freshClone, newApplication, run, workspace } from "./project.ts";
+import { buildPackage, freshClone, newApplication, run } from "./project.ts";
 
 /** If an import between declaration files failed, its types would become `any`, and the expected error would vanish. */
 const TYPED_MODULE = `
@@ -18,12 +18,11 @@ export const Paid = event<{ total: number }>("orders.paid");
 Paid({ total: "1" });`;
 
 describe("the npm package, built from a fresh clone", () => {
-  const { version, devDependencies } = JSON.parse(readText("package.json"));
+  const { devDependencies } = JSON.parse(readText("package.json"));
   const app = newApplication("app");
 
   before(async () => {
-    await run(workspace, "npm", "pack", await freshClone());
-    const tarball = join(workspace, `owed-outbox-${version}.tgz`);
+    const tarball = await buildPackage(await freshClone());
     await run(app, "npm", "install", tarball, "@libsql/client", `typescript@${devDependencies.typescript}`);
   });
 
@@ -38,8 +37,14 @@ describe("the npm package, built from a fresh clone", () => {
     assert.equal(await run(app, "deno", "check", "typed.ts"), "");
   });
 
+  it("adds little to the bundle of a module that only declares an event", async () => {
+    writeFileSync(join(app, "events.js"), 'export { event } from "@owed/outbox";');
+    const bundle = await run(app, "bun", "build", "--minify", "--target=node", "events.js");
+    assert.ok(bundle.length < 60_000, `${bundle.length} bytes`);
+  });
+
   it("parses with TypeScript, which compiles it for Jest", async () => {
-    const files = globSync("node_modules/@owed/outbox/dist/**/*.js", { cwd: app });
+    const files = globSync("node_modules/@owed/outbox/esm/**/*.js", { cwd: app });
     assert.ok(files.length > 0);
     const flags = ["--allowJs", "--noCheck", "--noEmit", "--noResolve", "--ignoreConfig"];
     assert.equal(await run(app, "node", "node_modules/typescript/bin/tsc", ...flags, ...files), "");

@@ -52,6 +52,15 @@ export async function freshClone(): Promise<string> {
   return clone;
 }
 
+/** The file that the package task writes. */
+export const ARCHIVE: string = `owed-${JSON.parse(readText("package.json")).version}.tar.gz`;
+
+/** Builds the package in a clone, and returns the archive's path. */
+export async function buildPackage(clone: string): Promise<string> {
+  await run(workspace, "npm", "--prefix", clone, "run", "package");
+  return join(clone, ARCHIVE);
+}
+
 /** Makes a folder a repository, with one commit of every file that is not ignored. */
 export async function commitAll(folder: string): Promise<void> {
   const author = ["-c", "user.name=test", "-c", "user.email=test@example.com"];

@@ -1,6 +1,7 @@
 /**
  * Follows the README's sections "Install" and "Run a relay" in an empty folder, on a real Postgres. A block marked
- * `sh deno` or `sh bun` installs, one marked `ts file=NAME` is saved, and each line of a plain `sh` block is run.
+ * `sh build`, `sh deno` or `sh bun` installs, one marked `ts file=NAME` is saved, and
+ * each line of a plain `sh` block is run.
  * @module
  */
 import assert from "node:assert/strict";
@@ -23,6 +24,7 @@ const sources = new Map([
 ]);
 const commands = fences.filter(({ kind }) => kind === "sh").flatMap(({ text }) => text.split("\n"));
 const clone = await freshClone();
+await run(workspace, "sh", "-ec", fences.find(({ kind }) => kind === "sh build")!.text.replace("/path/to/owed", clone));
 
 describe("the README", { concurrency: 2 }, () => {
   for (const runtime of ["deno", "bun"]) {
@@ -58,16 +60,4 @@ describe("the README", { concurrency: 2 }, () => {
       else await run(cwd, "node", "node_modules/typescript/bin/tsc", "--noEmit");
     });
   }
-
-  // The copied deno.json applies to the project's commands. It names our tests by a glob, because `deno test` fails on
-  // a missing folder.
-  it("leaves Deno's test, check, lint and fmt working", async () => {
-    const cwd = join(workspace, "deno_tools");
-    mkdirSync(cwd);
-    await run(cwd, "sh", "-ec", fences.find(({ kind }) => kind === "sh deno")!.text.replaceAll("/path/to/owed", clone));
-    const test = 'import { event } from "@owed/outbox";\n\nDeno.test("declares", () => void event("paid"));\n';
-    writeFileSync(join(cwd, "app.test.ts"), test);
-    assert.match(await run(cwd, "deno", "test", "-A"), /\b1 passed/);
-    await run(cwd, "sh", "-ec", "deno check; deno lint; deno fmt --check");
-  });
 });

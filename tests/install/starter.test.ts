@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
@@ -17,17 +17,18 @@ import { monitoringFile, type Prometheus, startPrometheus } from "../support/pro
 import { waitFor } from "../support/wait_for.ts";
 import { buildImage } from "./dockerfile.ts";
 import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
-import { commitAll, freshClone, run, workspace } from "./project.ts";
+import { ARCHIVE, commitAll, freshClone, run, workspace } from "./project.ts";
 import { Terminal, timeoutMs } from "./terminal.ts";
 
 type Runtime = "deno" | "bun";
-type Source = "git" | "JSR";
+type Source = "archive" | "JSR";
 
 const ORDERS = 20;
 /** Bun ends a test after five seconds, which a loaded machine can exceed. */
 const PATIENCE = { deno: "", bun: `--timeout ${timeoutMs}` };
 
 const clone = await freshClone();
+await new Terminal(workspace).run(commandsOf("Install", "deno")[0]!.replace("/path/to/owed", clone));
 let publishing: Promise<string> | undefined;
 const publish = () => publishing ??= runPublishWorkflow(clone, `v${JSON.parse(readText("deno.json")).version}`);
 
@@ -58,7 +59,8 @@ async function install(runtime: Runtime, source: Source, cleanup: DisposableStac
   const repository = join(parent, "owed");
   mkdirSync(parent);
   await run(parent, "git", "clone", clone, repository);
-  const [copy, enter, ...commands] = commandsOf("Install", runtime)
+  cpSync(join(clone, ARCHIVE), join(repository, ARCHIVE));
+  const [_build, copy, enter, ...commands] = commandsOf("Install", runtime)
     .map((command) => command.replace("/path/to/owed", repository));
   const cwd = (await new Terminal(parent).run(`${copy}\n${enter}\npwd`)).trim();
   if (runtime === "deno") await initDeno(cwd, source);
@@ -69,9 +71,9 @@ async function install(runtime: Runtime, source: Source, cleanup: DisposableStac
     const registry = cleanup.adopt(await serveAsJsr(await publish()), (registry) => registry.close());
     // A cache of its own keeps the upload out of the shared one.
     terminal = terminal.with({ JSR_URL: registry.url, DENO_DIR: join(parent, "cache") });
-    script = script.replace(/^git .*/, "deno add jsr:@owed/outbox");
+    script = script.replace(/^mkdir owed\ntar .*/, "deno add jsr:@owed/outbox");
   } else if (source === "JSR") {
-    script = script.replace("@owed/outbox@./owed.tar.gz", `@owed/outbox@${await packAsJsr(await publish())}`);
+    script = script.replace(`@owed/outbox@file:./${ARCHIVE}`, `@owed/outbox@${await packAsJsr(await publish())}`);
   }
   await terminal.run(script);
   // Neither a colleague's machine nor an image build can reach it.
@@ -304,21 +306,23 @@ async function runsDockerfile(project: Terminal, runtime: Runtime): Promise<void
 }
 
 describe("the starter", { concurrency: 2 }, () => {
-  for (const source of ["git", "JSR"] as const) {
+  for (const source of ["archive", "JSR"] as const) {
     for (const runtime of ["deno", "bun"] as const) {
-      const state = source === "git" ? ", committed and cloned" : "";
-      describe(`under ${runtime}, with owed from ${source}${state}`, { concurrency: 1 }, () => {
+      const state = source === "archive" ? ", committed and cloned" : "";
+      describe(`under ${runtime}, with owed from ${source === "JSR" ? "JSR" : "the archive"}${state}`, {
+        concurrency: 1,
+      }, () => {
         const cleanup = new DisposableStack();
         let project: Terminal;
         before(async () => {
           project = await install(runtime, source, cleanup);
-          if (source === "git") project = await commitAndClone(project, runtime);
+          if (source === "archive") project = await commitAndClone(project, runtime);
         });
         after(() => cleanup.dispose());
 
         const [check, test] = commandsOf("Test", runtime);
         // The stand-in for JSR's npm layer generates no declarations.
-        if (source === "git" || runtime === "deno") it("type-checks", async () => void await project.run(check!));
+        if (source === "archive" || runtime === "deno") it("type-checks", async () => void await project.run(check!));
 
         it("passes its tests without a database server", async () => {
           const output = await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`);
@@ -326,7 +330,7 @@ describe("the starter", { concurrency: 2 }, () => {
           assert.doesNotMatch(output, /owed (error|warn)/);
         });
 
-        if (source === "git") {
+        if (source === "archive") {
           it("passes the testing guide's example for postgres.js", async () => {
             const [, name, code] = /^```ts file=(\S+)\n([^]*?)^```$/m.exec(readText("docs/guides/testing.md"))!;
             writeFileSync(join(project.cwd, name!), code!);
@@ -342,7 +346,7 @@ describe("the starter", { concurrency: 2 }, () => {
 
         it("runs two relays, keeps its metrics private, and leaves nothing open", () => runsTwoRelays(project));
 
-        if (source === "git") {
+        if (source === "archive") {
           it("fills the Grafana dashboard, and raises only the alerts that apply", () => isMonitored(project));
 
           it("runs its Dockerfile's steps", () => runsDockerfile(project, runtime));

@@ -1,8 +1,7 @@
 /**
  * Follows docs/tutorial.md in an empty folder. The first line of each fence says what to do with it:
- * `sh deno` and `sh bun` install, `ts file=NAME` is saved, `console` is run and compared,
+ * `sh build`, `sh deno`, `sh bun` and `sh node` install, `ts file=NAME` is saved, `console` is run and compared,
  * `sh relay` starts the relay, and `text relay` is a line that the relay must print.
- * `sh node` is skipped, because it would build the package once more.
  * @module
  */
 import assert from "node:assert/strict";
@@ -16,6 +15,7 @@ import { env, freshClone, run, workspace } from "./project.ts";
 const fences = [...readText("docs/tutorial.md").matchAll(/^```(.*)\n([\s\S]*?)^```$/gm)]
   .map(([, kind, text]) => ({ kind: kind!, text: text!.trim() }));
 const clone = await freshClone();
+await run(workspace, "sh", "-ec", fences.find(({ kind }) => kind === "sh build")!.text.replace("/path/to/owed", clone));
 
 /** Matches output as the page shows it, where `...` stands for any text. */
 function outputPattern(shown: string): RegExp {
@@ -23,7 +23,7 @@ function outputPattern(shown: string): RegExp {
 }
 
 describe("the tutorial", { concurrency: 2 }, () => {
-  for (const runtime of ["deno", "bun"]) {
+  for (const runtime of ["deno", "bun", "node"]) {
     it(`works from an empty folder under ${runtime}`, async () => {
       const cwd = join(workspace, runtime);
       mkdirSync(cwd);
@@ -53,7 +53,7 @@ describe("the tutorial", { concurrency: 2 }, () => {
         } else if (kind === "text relay") {
           await relay!.line(outputPattern(text));
         } else {
-          assert.match(kind, /^sh (deno|bun|node)$/, `The test does not run this block:\n${text}`);
+          assert.match(kind, /^sh (build|deno|bun|node)$/, `The test does not run this block:\n${text}`);
         }
       }
 
