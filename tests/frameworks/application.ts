@@ -18,10 +18,21 @@ async function pack(): Promise<string> {
   return join(workspace, output.trim().split("\n").at(-1)!);
 }
 
+/** The path of the built package, which is packed once per process. */
+export function tarball(): Promise<string> {
+  return packing ??= pack();
+}
+
+/** The text between a heading of a guide and the next heading. */
+export function guideSection(heading: string, guide: string): string {
+  const section = readText(guide).split(/^##+ /m).find((text) => text.startsWith(`${heading}\n`));
+  assert.ok(section, `${guide} has no heading "${heading}"`);
+  return section;
+}
+
 /** The blocks marked `file=PATH` between a heading of the guide and the next heading. */
 export function guideFiles(heading: string, guide = "docs/guides/frameworks.md"): Files {
-  const section = readText(guide).split(/^##+ /m).find((text) => text.startsWith(`${heading}\n`));
-  const blocks = [...section?.matchAll(/^```\w+ file=(\S+)\n([^]*?)^```$/gm) ?? []];
+  const blocks = [...guideSection(heading, guide).matchAll(/^```\w+ file=(\S+)\n([^]*?)^```$/gm)];
   assert.ok(blocks.length > 0, `The guide has no files under "${heading}"`);
   return Object.fromEntries(blocks.map(([, path, code]) => [path, code]));
 }
@@ -37,6 +48,6 @@ export function writeFiles(folder: string, files: Files): void {
 export async function installApplication(packages: readonly string[], files: Files): Promise<string> {
   const folder = mkdtempSync(join(workspace, "app-"));
   writeFiles(folder, { "package.json": '{ "type": "module" }', ...files });
-  await run(folder, "npm", "install", "--prefer-offline", await (packing ??= pack()), ...packages);
+  await run(folder, "npm", "install", "--prefer-offline", await tarball(), ...packages);
   return folder;
 }

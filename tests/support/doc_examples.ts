@@ -36,7 +36,7 @@ export function commentOf(name: string): string | undefined {
 }
 
 function fenced(path: string, text: string, firstLine: number): Example[] {
-  // Blocks with a file name are run by tests/suite/adapters (ORMs) and tests/install (the tutorial).
+  // Blocks with a file name are run by tests/suite/adapters (ORMs), tests/frameworks and tests/install (the tutorial).
   return [...text.matchAll(/^```ts\b(?! file=)([^\n]*)\n([\s\S]*?)^```$/gm)].map((fence) => {
     const before = text.slice(0, fence.index);
     const heading = [...before.matchAll(/^(?:@example|#+) +(.+)$/gm)].at(-1)?.[1] ?? "the first example";
