@@ -17,6 +17,8 @@ const NO_OPTIONS = Object.freeze({});
 const JOIN_INSTEAD =
   "Inside your own transaction, use fire(joinTransaction(outbox, trx), event): fire(outbox, event) " +
   "needs a second connection, and hangs when the pool has none left";
+const TRIGGER_INSTEAD = "If a library such as Better Auth exposes no transaction, on Postgres use a trigger and " +
+  "sqlIntake(): see docs/guides/existing-application.md";
 
 /**
  * Where an event is fired: a transaction, a receiver's context, or one of a batch's deliveries. Wrap a transaction of
@@ -182,6 +184,6 @@ function warnOutside(core: Core, events: readonly EventInstance[]): void {
   if (!isFirstTime(core, `fired outside a transaction ${name}`)) return;
   log.warn("{event} was fired outside a transaction: it is stored even if the change it describes is not", {
     event: name,
-    hint: `${JOIN_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,
+    hint: `${JOIN_INSTEAD}. ${TRIGGER_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,
   });
 }
