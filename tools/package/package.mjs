@@ -18,8 +18,8 @@ const NPM = { name: "npm", version: "10.9.4", executable: "npm" };
 /** Not `dist` or `lib`, which projects leave out of their commits and images. */
 const CODE = "esm";
 
-/** An import or re-export of another source file, which tsc writes on one line. */
-const RELATIVE_IMPORT = /^(?:import|export) .*"(?<path>\.[^"]+)\.ts";$/gm;
+/** An import or re-export of another source file. It may span lines, and ends at the first that ends in a semicolon. */
+const RELATIVE_IMPORT = /^(?:import|export (?:type )?[{*])(?:.*(?<!;)\n)*.* from "(?<path>\.[^"]+)\.ts";$/gm;
 
 const { name, version } = sourceManifest;
 
