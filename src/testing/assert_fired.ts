@@ -5,7 +5,6 @@ import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import type { Outbox } from "../core.ts";
 import type { Tx } from "../declaration/context.ts";
 import { deliveryTarget } from "../firing/target.ts";
-import { declareRolledBackTest } from "../util/simulated_transactions.ts";
 import type { EventRecord } from "../storage/records.ts";
 import { matches, type PartOf } from "./matches.ts";
 
@@ -65,7 +64,6 @@ export async function assertFired<Input, Output>(
   options: AssertFiredOptions<Output> = {},
 ): Promise<Output[]> {
   const { core, within } = deliveryTarget(outbox, "assert what was fired");
-  if (within) declareRolledBackTest();
   if (core.registry.events.get(event?.name) !== event as unknown) {
     throw new TypeError(`Cannot assert that "${event?.name}" was fired: this outbox does not declare it`);
   }

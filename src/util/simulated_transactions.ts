@@ -2,13 +2,7 @@
 import { readVariable } from "./environment.ts";
 import { isDeclaredTest, isUnderTestRunner } from "./test_mode.ts";
 
-let isRolledBackTest = false;
 let hasAccepted = false;
-
-/** Records that this process has called `assertFired` with a transaction, as only a test does. */
-export function declareRolledBackTest(): void {
-  isRolledBackTest = true;
-}
 
 /**
  * Accepts a savepoint in place of a storage's transaction.
@@ -16,7 +10,7 @@ export function declareRolledBackTest(): void {
  * @throws {Error} outside a test, where a transaction that resolves must have committed
  */
 export function acceptSimulatedTransaction(): void {
-  const isInTest = isRolledBackTest || isDeclaredTest() || isUnderTestRunner();
+  const isInTest = isDeclaredTest() || isUnderTestRunner();
   if (!isInTest || readVariable("NODE_ENV") === "production") {
     throw new Error(
       "Cannot open a transaction: a wrapper around the driver replaced BEGIN with a savepoint, so it would not commit. " +
