@@ -6,21 +6,16 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { readText } from "../support/source_files.ts";
-import { freshClone, run, workspace } from "../install/project.ts";
+import { buildPackage, freshClone, run, workspace } from "../install/project.ts";
 
 /** File contents by relative path. */
 export type Files = Readonly<Record<string, string>>;
 
 let packing: Promise<string> | undefined;
 
-async function pack(): Promise<string> {
-  const output = await run(workspace, "npm", "pack", await freshClone());
-  return join(workspace, output.trim().split("\n").at(-1)!);
-}
-
 /** The path of the built package, which is packed once per process. */
 export function tarball(): Promise<string> {
-  return packing ??= pack();
+  return packing ??= freshClone().then(buildPackage);
 }
 
 /** The text between a heading of a guide and the next heading. */

@@ -55,8 +55,8 @@ export default {
 };`;
 
 const TIMEOUTS = `
-import { sharedTimers } from "./node_modules/@owed/outbox/src/util/shared_timer.ts";
-import { completesWithin } from "./node_modules/@owed/outbox/src/util/timeout.ts";
+import { sharedTimers } from "${root}src/util/shared_timer.ts";
+import { completesWithin } from "${root}src/util/timeout.ts";
 export default {
   fetch: async ({ url }) => Response.json(await completesWithin(scheduler.wait(url.endsWith("/hung") ? 20_000 : 0), 1000, sharedTimers)),
 };`;

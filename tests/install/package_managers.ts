@@ -29,6 +29,8 @@ export async function terminalWith(manager: PackageManager): Promise<Terminal> {
   const registry = (await run(tools, "npm", "config", "get", "registry")).trim();
   // In CI, pnpm and Yarn refuse to change a lockfile.
   const profile = [`PATH=${tools}/node_modules/.bin:$PATH`, "unset CI GITHUB_ACTIONS"];
+  // Yarn 1 caches an archive by its name, so a shared cache would supply an earlier build.
+  const yarn1 = { YARN_REGISTRY: registry, YARN_CACHE_FOLDER: join(tools, "cache") };
   return new Terminal(mkdtempSync(join(workspace, "project-")), profile)
-    .with({ [manager === "Yarn 1" ? "YARN_REGISTRY" : "YARN_NPM_REGISTRY_SERVER"]: registry });
+    .with(manager === "Yarn 1" ? yarn1 : { YARN_NPM_REGISTRY_SERVER: registry });
 }
