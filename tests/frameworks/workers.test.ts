@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { env } from "../install/project.ts";
+import { env, root } from "../install/project.ts";
 import { freePort } from "../support/free_port.ts";
 import { startExecutable } from "../support/processes.ts";
 import { installApplication } from "./application.ts";
