@@ -5,7 +5,7 @@ import { isDeclaredTest, isUnderTestRunner } from "./test_mode.ts";
 let hasAccepted = false;
 
 /**
- * Accepts a savepoint in place of a storage's transaction.
+ * Accepts the release of a savepoint in place of a commit.
  *
  * @throws {Error} outside a test, where a transaction that resolves must have committed
  */
@@ -13,7 +13,7 @@ export function acceptSimulatedTransaction(): void {
   const isInTest = isDeclaredTest() || isUnderTestRunner();
   if (!isInTest || readVariable("NODE_ENV") === "production") {
     throw new Error(
-      "Cannot open a transaction: a wrapper around the driver replaced BEGIN with a savepoint, so it would not commit. " +
+      "Cannot commit the transaction: a wrapper around the driver replaced BEGIN with a savepoint. " +
         "In a test, set NODE_ENV=test; otherwise give the storage a pool that commits",
     );
   }

@@ -63,11 +63,14 @@ it("a savepoint stands in for a transaction in a test", async () => {
   assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
 });
 
-it("in production it is refused before any work runs", async () => {
+it("in production it can roll back, but not commit", async () => {
   await using stack = new AsyncDisposableStack();
   const outbox = await openRewriting(stack, SAVEPOINTS);
   setVariable(stack, "NODE_ENV", "production");
-  await assert.rejects(outbox.transaction(() => assert.fail("The work ran")), /replaced BEGIN with a savepoint/);
+  await assert.rejects(outbox.transaction((tx) => fire(tx, order())), /replaced BEGIN with a savepoint/);
+  await assertFired(outbox, OrderPlaced, { times: 0 });
+  const rollback = new Error("the test is over");
+  await assert.rejects(outbox.transaction(() => Promise.reject(rollback)), rollback);
 });
 
 it("a COMMIT that was dropped is named as the cause", async () => {

@@ -286,6 +286,7 @@ async function sendBegin(on: PgConnection, first: FirstStatement | undefined): P
 /** Resolves only if the server has committed, or has released the savepoint of a simulated transaction. */
 async function sendCommit(on: PgConnection, isSimulated: boolean): Promise<void> {
   if (isSimulated) {
+    acceptSimulatedTransaction();
     // After a failed release, the library would apply our ROLLBACK to the test's own transaction.
     await execute(on, PING.text).catch((error) => Promise.reject(isAborted(error) ? new Uncommitted() : error));
   }
@@ -315,7 +316,6 @@ async function begin<Tx, R>(
   });
   try {
     const { isSimulated, firstRows } = begun;
-    if (isSimulated) acceptSimulatedTransaction();
     const result = await work({
       ...joinPg(handle),
       sendsAtOnce: false,
