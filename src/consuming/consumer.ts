@@ -9,7 +9,7 @@ import { type ConsumerOptions, type ConsumerPolicy, policyOf, rejectUnusedSettin
 import { DatabaseCheck } from "../storage/database_check.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { otherCopyHint } from "../util/copies.ts";
-import { stateOf } from "../util/resettable_state.ts";
+import { resetWithOutbox, stateOf } from "../util/resettable_state.ts";
 
 const OPTIONS = [
   "storage",
@@ -63,6 +63,7 @@ export class BoundConsumer<Client = unknown> {
     this.handlers = handlersOf(name, (options as ConsumerOptions).handlers);
     this.topics = Object.freeze([...this.handlers.keys()]);
     this.databaseCheck = new DatabaseCheck(this.storage, "consumer");
+    if (this.core) resetWithOutbox(this, this.core);
     Object.freeze(this);
   }
 

@@ -8,14 +8,20 @@ type States = Map<(owner: never) => unknown, unknown>;
 /** By outbox, and then by owner, which is that outbox or one of its consumers. */
 const statesByOutbox = new WeakMap<object, WeakMap<object, States>>();
 
+const outboxesByConsumer = new WeakMap<object, object>();
+
+/** Makes a reset of the outbox discard the consumer's state too. Call it before the consumer has any. */
+export function resetWithOutbox(consumer: object, outbox: object): void {
+  outboxesByConsumer.set(consumer, outbox);
+}
+
 /**
  * Returns the state that `create` made for this owner, calling it on first use and after a reset.
  *
- * @param owner if it has a `core`, as an outbox's consumer does, it is reset with that outbox
  * @param create also identifies the state, so pass the same function each time
  */
 export function stateOf<Owner extends object, State>(owner: Owner, create: (owner: Owner) => State): State {
-  const outbox = (owner as { readonly core?: object }).core ?? owner;
+  const outbox = outboxesByConsumer.get(owner) ?? owner;
   let owners = statesByOutbox.get(outbox);
   if (owners === undefined) statesByOutbox.set(outbox, owners = new WeakMap());
   let states = owners.get(owner);
