@@ -4,9 +4,10 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { globSync, writeFileSync } from "node:fs";
+import { cpSync, globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
+import { build } from "esbuild";
 import { readText } from "../support/source_files.ts";
 import { buildPackage, freshClone, newApplication, run } from "./project.ts";
 
@@ -41,6 +42,13 @@ describe("the npm package, built from a fresh clone", () => {
     writeFileSync(join(app, "events.js"), 'export { event } from "@owed/outbox";');
     const bundle = await run(app, "bun", "build", "--minify", "--target=node", "events.js");
     assert.ok(bundle.length < 60_000, `${bundle.length} bytes`);
+  });
+
+  it("bundles without warnings from outside node_modules, where a Deno project has it", async () => {
+    cpSync(join(app, "node_modules/@owed/outbox"), join(app, "owed"), { recursive: true });
+    const entryPoints = [join(app, "owed/esm/relay.js")];
+    const { warnings } = await build({ entryPoints, bundle: true, format: "esm", packages: "external", write: false });
+    assert.deepEqual(warnings, []);
   });
 
   it("parses with TypeScript, which compiles it for Jest", async () => {

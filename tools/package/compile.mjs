@@ -38,7 +38,7 @@ export function compile(folder) {
   const declarations = reachableDeclarations(folder);
   for (const file of readdirSync(folder, { recursive: true })) {
     const path = resolve(folder, file);
-    if (path.endsWith(".js")) writeFileSync(path, restoreClassNames(readFileSync(path, "utf8")));
+    if (path.endsWith(".js")) writeFileSync(path, restoreClassNames(withoutBareImports(readFileSync(path, "utf8"))));
     else if (declarations.has(path)) writeFileSync(path, DISPOSABLE_LIB + readFileSync(path, "utf8"));
     else if (path.endsWith(".d.ts")) rmSync(path);
   }
@@ -66,6 +66,11 @@ function emitDeclarations(folder) {
     `@${listPath}`,
   ]);
   rmSync(listPath);
+}
+
+/** esbuild imports chunks for their side effects. They have none, and an application's bundler warns of each import. */
+function withoutBareImports(text) {
+  return text.replace(/^import "[./]+chunk-\w+\.js";\n/gm, "");
 }
 
 /**
