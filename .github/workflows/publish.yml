@@ -65,4 +65,6 @@ jobs:
       - if: github.event_name == 'push'
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
-        run: npm publish ./owed-*.tar.gz --access public
+        run: |
+          case "$GITHUB_REF_NAME" in *-*) channel=next ;; *) channel=latest ;; esac
+          npm publish ./owed-*.tar.gz --access public --tag "$channel"
