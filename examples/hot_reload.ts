@@ -10,7 +10,7 @@ import { postgresStorage } from "@owed/outbox/postgres";
 const storage = postgresStorage(process.env.DATABASE_URL, { driver: postgres });
 export const outbox = createOutbox({ storage, receivers: [] });
 
-const shared = globalThis as { workers?: { stop: AbortController; done: Promise<unknown> } };
+const shared = globalThis as { owedWorkers?: { stop: AbortController; done: Promise<unknown> } };
 
 export function startWorkers(): void {
   const stop = new AbortController();
@@ -20,13 +20,13 @@ export function startWorkers(): void {
     runRelay(outbox, options).catch(console.error),
     // runConsumer(billing, subscription, options).catch(console.error),
   ]);
-  shared.workers = { stop, done };
+  shared.owedWorkers = { stop, done };
 }
 
 export async function stopWorkers(): Promise<void> {
-  shared.workers?.stop.abort();
-  await shared.workers?.done;
+  shared.owedWorkers?.stop.abort();
+  await shared.owedWorkers?.done;
 }
 
 // After a reload, take over from the workers that run the old code.
-if (shared.workers?.stop.signal.aborted === false) startWorkers();
+if (shared.owedWorkers?.stop.signal.aborted === false) startWorkers();

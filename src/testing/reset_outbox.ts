@@ -22,9 +22,11 @@ export interface ResetOutboxOptions {
  * of owed's tables, and discards what this process remembers about them. That includes the rows of consumers and other
  * applications in the same schema or prefix. Migrations and the application's own tables stay, and ids are not reused.
  *
+ * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`.
+ *
  * @throws {Error} unless it runs under `deno test`, `bun test`, `node --test`, Vitest or Jest with a `NODE_ENV` other
  * than `production`, or `allowOutsideTests` is set
- * @throws {Error} while this process runs a relay or consumer of the outbox, or inside a transaction or receiver
+ * @throws {Error} while this process runs a relay or consumer of the outbox, or in `outbox.transaction` or a receiver
  * @throws {MigrationsMissing} if the schema is not up to date
  * @throws {TypeError} for an invalid option
  *
@@ -45,7 +47,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
   requireFlag(allowOutsideTests, WHAT, "allowOutsideTests");
   if (!allowOutsideTests && !isUnderTestRunner()) {
     throw new Error(
-      `Cannot ${WHAT} outside a test: it would delete all of owed's data in ${core.storage.address}. ` +
+      `Cannot ${WHAT} outside a test: it would delete all of owed's data in its database. ` +
         "Run it under deno test, bun test, node --test, Vitest or Jest, with NODE_ENV unset or test. " +
         "If this data is disposable, pass { allowOutsideTests: true }",
     );
