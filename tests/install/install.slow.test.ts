@@ -237,6 +237,15 @@ describe("installing", { concurrency: 2 }, () => {
     });
   }
 
+  it("loads a module with path aliases through the alias for tsx", async () => {
+    const app = newApplication("tsx");
+    writeFileSync(join(app, "tsconfig.json"), '{ "compilerOptions": { "paths": { "~/*": ["./*"] } } }');
+    writeFileSync(join(app, "aliased.ts"), 'export { default } from "~/outbox";');
+    await run(app, "npm", "install", tarball, "tsx");
+    const script = `${aliasesOf("Node")[0]}\nDATABASE_URL=:memory: owed ./aliased.ts --once`;
+    assert.match(await run(app, "sh", "-ec", script), /delivered order 7/);
+  });
+
   describe("the output of npm pack", { concurrency: 1 }, () => {
     const app = newApplication("npm-pack");
     before(() => run(app, "sh", "-ec", `npm pack ${clone} && npm install ./owed-outbox-${version}.tgz`));

@@ -18,7 +18,8 @@ const OUTBOX = "src/lib/server/outbox.ts";
 const HOOKS = "src/hooks.server.ts";
 
 const URL_CHECK = 'if (!env.DATABASE_URL) throw new Error("DATABASE_URL is not set");';
-const VITE_IMPORTS = 'import adapter from "@sveltejs/adapter-node";\nimport { sveltekit } from "@sveltejs/kit/vite";\n';
+const VITE_IMPORTS = 'import { defineConfig } from "vite";\n' +
+  'import adapter from "@sveltejs/adapter-node";\nimport { sveltekit } from "@sveltejs/kit/vite";\n';
 const diffs = blocks(SEPARATE);
 
 const withFrameworkEnv: Files = {
