@@ -48,7 +48,9 @@ describe("the tutorial", { concurrency: 2 }, () => {
           }
         } else if (kind === "sh relay") {
           // With exec, signals reach the relay. The trailing space makes sh expand the alias that follows.
-          const args = ["-ec", `${aliases} exec='exec '\nexec ${text}`];
+          // Ctrl-C signals the whole process group, but this test signals one process, and npx would not pass that on.
+          const direct = aliases.replace("npx --no -- owed", "node_modules/.bin/owed");
+          const args = ["-ec", `${direct} exec='exec '\nexec ${text}`];
           relay = cleanup.use(startExecutable("sh", { cwd, env, args }));
         } else if (kind === "text relay") {
           await relay!.line(outputPattern(text));
