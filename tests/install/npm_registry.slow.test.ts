@@ -44,7 +44,7 @@ describe("the package that a tag publishes to npm", () => {
   it("is the archive of the GitHub release, names its repository, and runs no script", async () => {
     assert.deepEqual(readFileSync(join(tools, "gh.log"), "utf8").trim().split("\n"), [
       `release view v${VERSION}`,
-      `release create v${VERSION} --verify-tag --generate-notes`,
+      `release create v${VERSION} --verify-tag --generate-notes --prerelease=${VERSION.includes("-")}`,
       `release upload v${VERSION} ./${ARCHIVE} --clobber`,
     ]);
     const { dist, repository, scripts } = await (await fetch(`http://${address}/@owed%2foutbox/latest`)).json();
