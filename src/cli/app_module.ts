@@ -104,7 +104,7 @@ export function requireOutbox(value: unknown, name: string): Outbox {
     if (isAnyOutbox(value)) {
       throw new Error(
         `Cannot use the application "${name}": its outbox was made by another copy of @owed/outbox than this relay; ` +
-          `run the relay of the copy that it imports, and without a loader such as tsx that compiles packages again. ` +
+          `run the relay of the copy that it imports, and without tsx in a CommonJS project. ` +
           INSTALL_ADVICE,
       );
     }

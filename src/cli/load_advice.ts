@@ -17,8 +17,8 @@ const RUN_WITH_BUN = 'run "npx bun run --bun owed" with the same arguments';
 
 // Given for every error, because none identifies a framework: `$env` is reported as a missing package,
 // `import.meta.env` as a `TypeError` or an unset value, and `server-only` throws a plain `Error`.
-const FRAMEWORK_ADVICE = "If it uses something that only your framework provides, such as $env, import.meta.env or " +
-  "server-only, remove that and read process.env, or call runRelay in your server.";
+const FRAMEWORK_ADVICE = "If the module or its imports use something that only your framework provides, such as " +
+  "$env, import.meta.env or server-only, remove that and read process.env, or call runRelay in your server.";
 
 /** A module failed to load. Its advice is printed after its cause, which tells the reader what part applies. */
 export class ModuleLoadError extends Error {}

@@ -20,7 +20,7 @@ export function acceptSimulatedTransaction(): void {
   hasAccepted = true;
 }
 
-/** Whether a storage of this process has run inside a test's transaction, where it sees uncommitted events. */
+/** Whether a storage of this process has committed into a test's transaction, where it sees uncommitted events. */
 export function hasSimulatedTransactions(): boolean {
   return hasAccepted;
 }

@@ -68,7 +68,10 @@ function emitDeclarations(folder) {
   rmSync(listPath);
 }
 
-/** esbuild imports chunks for their side effects. They have none, and an application's bundler warns of each import. */
+/**
+ * esbuild imports chunks for their side effects, and an application's bundler warns of each such import. They are not
+ * needed, because a chunk affects only its own exports.
+ */
 function withoutBareImports(text) {
   return text.replace(/^import "[./]+chunk-\w+\.js";\n/gm, "");
 }
