@@ -22,8 +22,7 @@ import peers from "./peers/package.json" with { type: "json" };
 const POSTGRES_URL = "postgres://127.0.0.1/unused";
 
 /** Equal applications. Running one only loads its imports, because nothing calls `main`. */
-const OWED_APP = `
-import { createOutbox, event, fire, receiver, runRelay } from "@owed/outbox";
+const OWED_APP = `import { createOutbox, event, fire, receiver, runRelay } from "@owed/outbox";
 import { postgresStorage } from "@owed/outbox/postgres";
 import postgres from "postgres";
 export async function main() {
@@ -33,8 +32,7 @@ export async function main() {
   await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
   await runRelay(outbox);
 }`;
-const BOSS_APP = `
-import { PgBoss } from "pg-boss";
+const BOSS_APP = `import { PgBoss } from "pg-boss";
 export async function main() {
   const boss = await new PgBoss("${POSTGRES_URL}").start();
   await boss.send("placed", { id: 1 });
