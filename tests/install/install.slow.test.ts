@@ -38,7 +38,7 @@ const RELAY = {
 const clone = await freshClone();
 const gitUrl = `git+file://${clone}`;
 const tarball = await buildPackage(clone);
-const [npmFromSource, bunFromSource, denoFromSource] = commandsOf("Install from source", clone).split("\n");
+const [npmFromSource, bunFromSource, denoFromSource] = commandsOf("Git URLs and source copies", clone).split("\n");
 let publishing: Promise<string> | undefined;
 const publish = () => publishing ??= runPublishWorkflow(clone, `v${version}`);
 
