@@ -49,6 +49,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
     throw new Error(
       `Cannot ${WHAT} outside a test: it would delete all of owed's data in its database. ` +
         "Run it under deno test, bun test, node --test, Vitest or Jest, with NODE_ENV unset or test. " +
+        "Under Deno and Bun, name the file like orders.test.ts. " +
         "If this data is disposable, pass { allowOutsideTests: true }",
     );
   }

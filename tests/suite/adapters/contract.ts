@@ -114,7 +114,8 @@ export function ormContract(name: OrmName): void {
         assert.deepEqual(await assertFired(tx, Placed), [{ id: 1 }]);
         assert.deepEqual(await drainOutbox(tx), { succeeded: 1 });
       });
-      await resetOutbox(outbox);
+      // Under Deno, Prisma 8 runs this from a file that is not named like a test.
+      await resetOutbox(outbox, { allowOutsideTests: true });
       assert.deepEqual([await events(), await statuses(), await orders()], [[], [], [1]]);
     });
 
