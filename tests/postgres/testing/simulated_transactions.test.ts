@@ -73,6 +73,23 @@ it("in production it can roll back, but not commit", async () => {
   await assert.rejects(outbox.transaction(() => Promise.reject(rollback)), rollback);
 });
 
+it("a wrapper that answers COMMIT itself needs no test runner", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { outbox, client } = await open(stack, 1);
+  const query = client.query.bind(client) as (...args: unknown[]) => Promise<unknown>;
+  Object.assign(client, {
+    query: (input: { text: string }, ...rest: unknown[]) =>
+      input.text === "commit"
+        ? query(SAVEPOINTS.commit).then(() => ({ command: "COMMIT", rows: [] }))
+        : query(input.text.startsWith("begin") ? SAVEPOINTS.begin : input, ...rest),
+  });
+  client.release();
+  // Stands for a runner that owed does not detect, such as Mocha.
+  setVariable(stack, "NODE_ENV", "production");
+  await outbox.transaction((tx) => fire(tx, order()));
+  await assertFired(outbox, OrderPlaced, { times: 1 });
+});
+
 it("a COMMIT that was dropped is named as the cause", async () => {
   await using stack = new AsyncDisposableStack();
   const outbox = await openRewriting(stack, { commit: "select 1" });

@@ -286,14 +286,14 @@ async function sendBegin(on: PgConnection, first: FirstStatement | undefined): P
 /** Resolves only if the server has committed, or has released the savepoint of a simulated transaction. */
 async function sendCommit(on: PgConnection, isSimulated: boolean): Promise<void> {
   if (isSimulated) {
-    acceptSimulatedTransaction();
     // After a failed release, the library would apply our ROLLBACK to the test's own transaction.
     await execute(on, PING.text).catch((error) => Promise.reject(isAborted(error) ? new Uncommitted() : error));
   }
   const { command } = await execute(on, "commit");
   // Postgres answers the COMMIT of an aborted transaction with ROLLBACK, and no error.
   if (command === "ROLLBACK") throw new Uncommitted();
-  if (command === "COMMIT" || (isSimulated && command === "RELEASE")) return;
+  if (command === "COMMIT") return;
+  if (isSimulated && command === "RELEASE") return acceptSimulatedTransaction();
   throw new Error(
     `Cannot commit the transaction: a wrapper around pg replaced COMMIT, and the answer was ${command}. ` +
       "Give the storage a pool that commits; between tests, use resetOutbox",
