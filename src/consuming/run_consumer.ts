@@ -23,6 +23,7 @@ import { Interrupted } from "./timeout.ts";
 import { logStorageFailure } from "./storage_failure.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { trackAcrossReloads } from "../util/hot_reload.ts";
+import type { RegisteredWorker } from "../util/worker_registry.ts";
 
 /** Options of {@linkcode runConsumer}. */
 export interface RunConsumerOptions {
@@ -64,7 +65,8 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady", "waitF
  * that consumer. It also retries parked messages and prunes ids older than `window`. A message is acknowledged after
  * its outcome commits, so the broker keeps it during a database outage.
  *
- * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started.
+ * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started. If the broker
+ * failed, `/readyz` only warns. After that or a failed start, `/livez` first waits for the health app's `patience`.
  *
  * @param consumer the result of `consumer()`
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
@@ -95,18 +97,29 @@ export async function runConsumer(
 ): Promise<ConsumeCounts> {
   const bound = boundConsumerOf(consumer, "run a consumer");
   const { core } = bound;
-  let hasStarted = false;
-  const run = (): Promise<ConsumeCounts> => startAndRun(bound, subscription, options, () => hasStarted = true);
+  const progress: Progress = { hasStarted: false, hasBrokerFailed: false };
+  const run = (): Promise<ConsumeCounts> => startAndRun(bound, subscription, options, progress);
   const name = `consumer "${bound.name}"`;
-  const worker = { name, duties: [name], hasStarted: (): boolean => hasStarted };
+  const worker: RegisteredWorker = {
+    name,
+    duties: [name],
+    hasStarted: () => progress.hasStarted,
+    hasBrokerFailed: () => progress.hasBrokerFailed,
+  };
   return await withOutboxName(core?.name, () => core?.liveness.workers.run(worker, options?.signal, run) ?? run());
+}
+
+/** What the health probes need to know about a run that ends with an error. */
+interface Progress {
+  hasStarted: boolean;
+  hasBrokerFailed: boolean;
 }
 
 async function startAndRun(
   bound: BoundConsumer,
   subscription: Subscription,
   options: RunConsumerOptions,
-  onStarted: () => void,
+  progress: Progress,
 ): Promise<ConsumeCounts> {
   rejectUnknownOptions(options, OPTIONS, "run a consumer");
   if (typeof subscription?.run !== "function") {
@@ -120,12 +133,36 @@ async function startAndRun(
   using _reloads = trackAcrossReloads(`consumer "${bound.name}"`, signal);
   if (!waitForDatabase) await prepare(bound);
   else if (!await waitUntilPrepared(bound, signal)) return { ...NO_MESSAGES };
-  onStarted();
+  progress.hasStarted = true;
   if (bound.core) bound.core.liveness.isWriter = true;
   using _connections = bound.policy.isOutside ? null : transactionSlotsOf(bound).addWorker();
 
   const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true), signal);
-  return await runner.run(subscription, graceMs, onReady);
+  return await runner.run(withFailureTracking(subscription, progress), graceMs, onReady);
+}
+
+/** Records a subscription's failure as the broker's, unless it only passes on an error from the caller's `onReady`. */
+function withFailureTracking(subscription: Subscription, progress: Progress): Subscription {
+  return {
+    name: subscription.name,
+    async run(queues, receive, options) {
+      let hasOnReadyFailed = false;
+      const onReady = (): void => {
+        try {
+          return options.onReady();
+        } catch (error) {
+          hasOnReadyFailed = true;
+          throw error;
+        }
+      };
+      try {
+        await subscription.run(queues, receive, { ...options, onReady });
+      } catch (error) {
+        progress.hasBrokerFailed = !hasOnReadyFailed;
+        throw error;
+      }
+    },
+  };
 }
 
 async function prepare(consumer: BoundConsumer, signal?: AbortSignal): Promise<void> {

@@ -19,7 +19,8 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
 /**
  * Creates a Hono application with an outbox's health probes and Prometheus metrics:
  *
- * - `GET /livez`: 503 if a relay loop in this process has stalled or a worker has failed. Does not query the database.
+ * - `GET /livez`: 503 if a relay loop in this process has stalled, or a failed worker was not restarted. Does not
+ *   query the database.
  * - `GET /readyz` (alias `/healthz`): 200 if the database is reachable, fully migrated, and grants the privileges that
  *   a relay in this process needs. It must also be writable once the process delivers, fires or consumes. 503
  *   otherwise, and during shutdown.
@@ -30,8 +31,9 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *   outbox is not ready, or if work is still running at the deadline; that work continues, and `outbox.close()` waits
  *   for it.
  *
- * The app monitors the relays and consumers of the same outbox. After one ends with an error, both probes return 503
- * until another is started for the same lanes or consumer. It owns no timer or listening socket.
+ * The app monitors the relays and consumers of the same outbox. After one ends with an error, `/readyz` returns 503
+ * until another is started for the same lanes or consumer; if a broker failed, it only warns. `/livez` returns 503 too,
+ * but allows `patience` for a restart after a failed start or a broker's failure. The app owns no timer or socket.
  *
  * Given several outboxes, such as `{ eu, us }`, it answers for all of them under `outboxes`, or for one with
  * `?outbox=NAME`. `/readyz` then returns 200 while any is ready, since the process still serves that one.

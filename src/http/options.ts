@@ -9,7 +9,10 @@ const OPTIONS = ["signal", "patience", "timeout", "maxAge", "token", "deadline",
 export interface CreateHealthAppOptions {
   /** The shutdown signal. `/readyz` returns 503 once it aborts, and also while this process's relays are stopping. */
   readonly signal?: AbortSignal;
-  /** How overdue a relay loop's heartbeat may be before `/livez` returns 503. Default 1 minute. */
+  /**
+   * How overdue a relay loop's heartbeat may be, and how long a relay or consumer that could not start or lost its
+   * broker may go without a restart, before `/livez` returns 503. Default 1 minute.
+   */
   readonly patience?: Duration;
   /** Timeout of the database queries for probes and gauges. Default 2 seconds. */
   readonly timeout?: Duration;
@@ -26,7 +29,7 @@ export interface CreateHealthAppOptions {
 /** Validated options with defaults applied. */
 export interface ResolvedCreateHealthAppOptions {
   readonly signal: AbortSignal | undefined;
-  readonly heartbeatTimeoutMs: number;
+  readonly patienceMs: number;
   readonly timeoutMs: number;
   readonly maxAgeMs: number;
   readonly token: string | undefined;
@@ -51,7 +54,7 @@ export function resolveCreateHealthAppOptions(
     signal,
     token,
     concurrency,
-    heartbeatTimeoutMs: positive(options.patience ?? { minutes: 1 }, "the option patience"),
+    patienceMs: positive(options.patience ?? { minutes: 1 }, "the option patience"),
     timeoutMs: positive(options.timeout ?? { seconds: 2 }, "the option timeout"),
     maxAgeMs: positive(options.maxAge ?? { seconds: 5 }, "the option maxAge"),
     deadlineMs: positive(options.deadline ?? { seconds: 25 }, "the option deadline"),

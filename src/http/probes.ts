@@ -12,18 +12,23 @@ export interface ProbeResult<Body = { readonly status: string } & Readonly<Recor
 }
 
 /**
- * Checks that no worker in this process has ended with an error, and that every relay loop has a recent heartbeat. Does
- * not query the database, because restarting the process would not fix a database outage.
+ * Checks that no worker in this process has crashed or stays ended, and that every relay loop has a recent heartbeat.
+ * Does not query the database, because restarting the process would not fix a database outage.
+ *
+ * @param patienceMs how late a heartbeat may be, and how long the application has to restart a worker that could
+ * not start or lost its broker
  */
-export function checkLiveness({ liveness }: Core, heartbeatTimeoutMs: number): ProbeResult {
+export function checkLiveness({ liveness }: Core, patienceMs: number): ProbeResult {
   const loopProblems = liveness.relays.flatMap(({ loops }) =>
     loops.flatMap(({ name, gaveUp, lateMs }) => {
       if (gaveUp) return [`loop ${name} gave up`];
-      if (lateMs <= heartbeatTimeoutMs) return [];
+      if (lateMs <= patienceMs) return [];
       return [`loop ${name} is ${Math.round(lateMs / 1000)} s late with its heartbeat`];
     })
   );
-  const problems = [...liveness.workers.failures, ...loopProblems];
+  const now = liveness.clock.monotonic();
+  const ended = liveness.workers.failures.filter(({ kind, endedAt }) => kind === "crash" || now - endedAt > patienceMs);
+  const problems = [...ended.map(({ description }) => description), ...loopProblems];
   const loops = liveness.relays.flatMap((relay) => relay.loops.map(({ name }) => name));
   if (problems.length === 0) return { ok: true, body: { status: "alive", loops } };
   return { ok: false, body: { status: "stalled", problems } };
@@ -39,6 +44,8 @@ export interface ReadinessQueries {
 /**
  * Checks that the process is not stopping, that no worker has ended with an error, and that the database is reachable
  * and migrated. If a relay runs here, also checks its database privileges; a process that only fires needs fewer.
+ *
+ * A broker's failure is only a warning: the process can still serve requests and fire, which is the point of an outbox.
  */
 export async function checkReadiness(
   core: Core,
@@ -46,14 +53,21 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = core.liveness.workers.failures[0] ?? findDatabaseOutage(core) ??
+  const problem = core.liveness.workers.failures.find(({ kind }) => kind !== "broker")?.description ??
+    findDatabaseOutage(core) ??
     await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
   if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
-  // Only a warning: the process can still serve requests and fire, which is the point of an outbox.
-  const warnings = [...core.liveness.brokerOutages.values()]
-    .map(({ name, cause }) => `consumer "${name}" cannot receive from its broker: ${cause}`);
+  const warnings = findBrokerProblems(core);
   return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
+}
+
+function findBrokerProblems({ liveness: { brokerOutages, workers } }: Core): string[] {
+  const reconnecting = [...brokerOutages.values()]
+    .map(({ name, cause }) => `consumer "${name}" cannot receive from its broker: ${cause}`);
+  const ended = workers.failures.filter(({ kind }) => kind === "broker")
+    .map(({ description }) => `${description}, because it cannot receive from its broker`);
+  return [...reconnecting, ...ended];
 }
 
 /**

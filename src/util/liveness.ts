@@ -98,7 +98,7 @@ export class Liveness {
   isWriter = false;
   /** The running consumers that cannot receive from their brokers, by worker. */
   readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
-  readonly workers: WorkerRegistry = new WorkerRegistry();
+  readonly workers: WorkerRegistry;
   readonly #relays = new Set<RelayLiveness>();
   readonly #errorFinders = new Set<() => unknown>();
   readonly #ticks = new Map<string, number>();
@@ -106,6 +106,7 @@ export class Liveness {
 
   constructor(clock: Clock) {
     this.clock = clock;
+    this.workers = new WorkerRegistry(clock);
   }
 
   /** Registers a relay. */

@@ -1,6 +1,5 @@
-/**
- * Remembers the relays and consumers that ended with an error, so that the health probes fail until they are replaced.
- */
+/** Remembers the relays and consumers that ended with an error, for the health probes, until they are replaced. */
+import type { Clock } from "./clock.ts";
 import { errorType } from "./log.ts";
 
 /** A relay or consumer, as the probes know it. */
@@ -11,17 +10,28 @@ export interface RegisteredWorker {
   readonly duties: readonly string[];
   /** Whether it got past its startup checks. */
   hasStarted(): boolean;
+  /** Whether it was its subscription to a broker that failed. */
+  hasBrokerFailed?(): boolean;
 }
 
-interface Failure {
+/** A worker that ended with an error. */
+export interface WorkerFailure {
   readonly description: string;
-  readonly hadStarted: boolean;
+  /** Whether it could not start, its broker failed, or it crashed while running. An outage can cause the first two. */
+  readonly kind: "start" | "broker" | "crash";
+  /** In monotonic time. */
+  readonly endedAt: number;
 }
 
 /** The running and failed workers of one outbox. */
 export class WorkerRegistry {
   readonly #running = new Set<RegisteredWorker>();
-  readonly #failuresByDuty = new Map<string, Failure>();
+  readonly #failuresByDuty = new Map<string, WorkerFailure>();
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
 
   /** Runs a worker, which replaces failed ones at once. An error after `stop` has aborted is not a failure. */
   async run<R>(worker: RegisteredWorker, stop: AbortSignal | undefined, work: () => Promise<R>): Promise<R> {
@@ -40,7 +50,11 @@ export class WorkerRegistry {
 
   /** Keeps only the error's class, cause and code, because its message may hold a password. */
   recordFailure(worker: RegisteredWorker, error: unknown): void {
-    const failure = { description: `${worker.name} ended with ${errorType(error)}`, hadStarted: worker.hasStarted() };
+    const failure: WorkerFailure = {
+      description: `${worker.name} ended with ${errorType(error)}`,
+      kind: worker.hasBrokerFailed?.() ? "broker" : worker.hasStarted() ? "crash" : "start",
+      endedAt: this.#clock.monotonic(),
+    };
     for (const duty of worker.duties) this.#failuresByDuty.set(duty, failure);
   }
 
@@ -54,10 +68,10 @@ export class WorkerRegistry {
     return this.#running;
   }
 
-  /** Describes the workers that need replacing. A failed start costs nothing while an earlier worker does its work. */
-  get failures(): string[] {
+  /** The workers that need replacing. A failed start costs nothing while an earlier worker does its work. */
+  get failures(): WorkerFailure[] {
     const served = new Set([...this.#running].flatMap(({ duties }) => duties));
-    const unreplaced = [...this.#failuresByDuty].filter(([duty, { hadStarted }]) => hadStarted || !served.has(duty));
-    return [...new Set(unreplaced.map(([, { description }]) => description))];
+    const unreplaced = [...this.#failuresByDuty].filter(([duty, { kind }]) => kind !== "start" || !served.has(duty));
+    return [...new Set(unreplaced.map(([, failure]) => failure))];
   }
 }

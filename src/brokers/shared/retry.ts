@@ -1,6 +1,6 @@
 import { systemClock } from "../../util/clock.ts";
 import type { SubscriptionRunOptions } from "../../messaging/subscription.ts";
-import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
+import { describeCause, type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
 import { describeClientError } from "./errors.ts";
 
@@ -72,9 +72,12 @@ export async function keepSubscribed(
       await consume(status);
     } catch (error) {
       failures++;
-      // Omit the cause: a client error may contain the command, including a payload or password.
+      // Omit the client's error: it may contain the command, including a payload or password.
       if (isFirst && !options.isTransient?.(error, failures)) {
-        throw new Error(`Cannot subscribe to ${what}: ${describeError(error)}`);
+        throw withFailureCause(
+          new Error(`Cannot subscribe to ${what}: ${describeError(error)}`),
+          options.causeOf(error),
+        );
       }
       const reason = options.fatalReason?.(error);
       if (reason !== undefined) throw new Error(`Cannot continue consuming from ${broker}: ${reason}`);
@@ -85,6 +88,8 @@ export async function keepSubscribed(
 }
 
 const RECEIVE_RETRY_MS = 1000;
+/** After this many retries the delay doubles, because each may run the handler again. */
+const STEADY_RETRIES = 5;
 
 /**
  * Retries `receive` through a database outage. The worker holds the message unacknowledged, so it does not circulate or
@@ -93,13 +98,14 @@ const RECEIVE_RETRY_MS = 1000;
  * @returns true on success; false if the signal aborted, in which case the caller must release the message
  */
 export async function receiveWithRetry(receive: () => Promise<void>, signal: AbortSignal): Promise<boolean> {
-  for (;;) {
+  for (let tries = 1;; tries++) {
     try {
       await receive();
       return true;
     } catch {
       if (signal.aborted) return false;
-      await systemClock.sleep(RECEIVE_RETRY_MS, signal);
+      const doublings = Math.max(0, tries - STEADY_RETRIES);
+      await systemClock.sleep(Math.min(RECEIVE_RETRY_MS * 2 ** doublings, MAX_BACKOFF_MS), signal);
       if (signal.aborted) return false;
     }
   }

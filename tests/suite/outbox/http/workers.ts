@@ -9,10 +9,11 @@ import {
   runRelay,
   type Subscription,
 } from "../../../../mod.ts";
+import { keepSubscribed } from "../../../../src/brokers/shared/retry.ts";
 import { unavailable } from "../../../../src/storage/shared/errors.ts";
 import { untilAborted } from "../../../../src/util/timeout.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, rejection } from "../given.ts";
 import { onOrder } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
@@ -29,6 +30,12 @@ async function probes(outbox: Outbox): Promise<unknown[]> {
   const { problem } = await ready.json();
   if (!live.ok) assert.deepEqual(await live.json(), { status: "stalled", problems: [problem] });
   return [live.status, ready.status, problem];
+}
+
+/** The same, once the application has had its minute to restart a worker. */
+async function laterProbes(outbox: Outbox): Promise<unknown[]> {
+  await takeTime(61_000);
+  return await probes(outbox);
 }
 
 /** An outbox whose database is down until the test changes `database.answer`. */
@@ -53,9 +60,15 @@ const silentBroker: Subscription = {
   },
 };
 
-function consume(outbox: Outbox, options: Options, name = "billing"): Promise<unknown> {
+const unreachableBroker: Subscription = {
+  name: "unreachable",
+  run: (_queues, _receive, options) =>
+    keepSubscribed(crash, { ...options, broker: "it", causeOf: () => "unreachable" }),
+};
+
+function consume(outbox: Outbox, options: Options, name = "billing", broker = silentBroker): Promise<unknown> {
   const handlers = { paid: handle(event<null>("orders.paid"), () => {}) };
-  return runConsumer(consumer(name, { outbox, handlers }), silentBroker, options);
+  return runConsumer(consumer(name, { outbox, handlers }), broker, options);
 }
 
 /** Options for a worker that stops as soon as it is ready. */
@@ -70,17 +83,27 @@ function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Opti
       const { database, outbox } = early(given);
       assert.equal(await rejection(run(outbox, {})), DOWN);
       database.answer = () => Promise.resolve([]);
-      assert.deepEqual(await probes(outbox), [503, 503, `${name} ended with DatabaseUnreachable (no connection)`]);
+      assert.deepEqual(await laterProbes(outbox), [503, 503, `${name} ended with DatabaseUnreachable (no connection)`]);
       await run(outbox, briefly());
-      assert.deepEqual(await probes(outbox), HEALTHY);
+      assert.deepEqual(await laterProbes(outbox), HEALTHY);
+    }),
+
+    [`a ${kind} that keeps being restarted stays live`]: aboutTime(async (given) => {
+      const { outbox } = early(given);
+      for (let start = 0; start < 3; start++) {
+        await assert.rejects(run(outbox, {}), DOWN);
+        await takeTime(59_000);
+        assert.deepEqual(await probes(outbox), [200, 503, `${name} ended with DatabaseUnreachable (no connection)`]);
+      }
+      assert.equal((await patientHealthApp(outbox, { patience: { seconds: 30 } }).request("/livez")).status, 503);
     }),
 
     [`a ${kind} with an invalid option fails both probes`]: aboutTime(async (given) => {
       const outbox = given.outbox([onOrder("stock")]);
       await assert.rejects(run(outbox, { waitForDatabase: "yes" as never }), /waitForDatabase/);
-      assert.match(String(await probes(outbox)), /^503,503,.* ended with TypeError$/);
+      assert.match(String(await laterProbes(outbox)), /^503,503,.* ended with TypeError$/);
       await run(outbox, briefly());
-      assert.deepEqual(await probes(outbox), HEALTHY);
+      assert.deepEqual(await laterProbes(outbox), HEALTHY);
     }),
 
     [`a ${kind} that fails after its stop passes the probes`]: aboutTime(async (given) => {
@@ -89,7 +112,7 @@ function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Opti
       const running = run(outbox, { signal: stop.signal });
       stop.abort();
       assert.equal(await rejection(running), DOWN);
-      assert.equal((await probes(outbox))[0], 200);
+      assert.equal((await laterProbes(outbox))[0], 200);
     }),
 
     [`a ${kind} is live but not ready while it waits for the database and its migrations`]: aboutTime(async (given) => {
@@ -108,7 +131,7 @@ function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Opti
       database.answer = () => Promise.resolve([]);
       await running;
       assert.ok(options.signal!.aborted, "It became ready");
-      assert.deepEqual(await probes(outbox), HEALTHY);
+      assert.deepEqual(await laterProbes(outbox), HEALTHY);
     }),
 
     [`a ${kind} does not wait on a mistake, or start twice`]: aboutTime(async (given) => {
@@ -147,13 +170,29 @@ export const workerProbeCases: Cases = {
   ...casesOf("relay", "the relay of lane default", runRelay),
   ...casesOf("consumer", 'consumer "billing"', consume),
 
+  "a broker's outage only warns, until its consumer stays ended": aboutTime(async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    const get = async (path: string) => await (await patientHealthApp(outbox).request(path)).json();
+    const ended = 'consumer "billing" ended with Error (no connection)';
+    const warned = { status: "ready", warnings: [`${ended}, because it cannot receive from its broker`] };
+    for (let start = 0; start < 3; start++) {
+      await assert.rejects(consume(outbox, {}, "billing", unreachableBroker), /Cannot subscribe/);
+      await takeTime(59_000);
+      assert.deepEqual([await probes(outbox), await get("/readyz")], [HEALTHY, warned]);
+    }
+    await takeTime(2_000);
+    assert.deepEqual([await get("/livez"), await get("/readyz")], [{ status: "stalled", problems: [ended] }, warned]);
+    await consume(outbox, briefly());
+    assert.deepEqual([await probes(outbox), await get("/readyz")], [HEALTHY, { status: "ready" }]);
+  }),
+
   "a failed relay is replaced once all its lanes are served": aboutTime(async (given) => {
     const outbox = given.outbox(["mail", "sms"].map((lane) => onOrder(lane, () => {}, { lane })));
     await assert.rejects(runRelay(outbox, { lane: null, onReady: crash }), /password=secret/);
     await using _mail = await given.relay(outbox, { lane: "mail" });
     assert.deepEqual(await probes(outbox), [503, 503, "the relay of lanes default, mail, sms ended with Error"]);
     await using _sms = await given.relay(outbox, { lane: "sms" });
-    assert.deepEqual(await probes(outbox), HEALTHY);
+    assert.deepEqual(await laterProbes(outbox), HEALTHY);
   }),
 
   "a failed consumer is replaced only by its namesake": aboutTime(async (given) => {
@@ -168,8 +207,8 @@ export const workerProbeCases: Cases = {
     const outbox = given.outbox([onOrder("stock")]);
     const first = await given.relay(outbox);
     await assert.rejects(runRelay(outbox, { concurrency: 0 }), /Cannot use the option concurrency/);
-    assert.deepEqual(await probes(outbox), HEALTHY);
+    assert.deepEqual(await laterProbes(outbox), HEALTHY);
     await first.stop();
-    assert.deepEqual(await probes(outbox), [503, 503, "a relay ended with RangeError"]);
+    assert.deepEqual(await laterProbes(outbox), [503, 503, "a relay ended with RangeError"]);
   }),
 };
