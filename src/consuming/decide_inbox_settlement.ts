@@ -6,7 +6,8 @@ import { errorText, storable } from "../retry/error_text.ts";
 import { type Masked, maskOf, privateValuesOf, withMask } from "../retry/private_values.ts";
 import { OTHER_RELEASE_HINT, VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
-import { decideSettlement } from "../retry/decide_settlement.ts";
+import { decideWithReruns } from "../retry/reruns.ts";
+import { excuseStaleStatement } from "../retry/stale_statements.ts";
 import type { InboxSettlement } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
@@ -26,7 +27,10 @@ export function decideInboxSettlement(
   thrown: unknown,
 ): FailureSettlement {
   const error = explainFrozenPayload(thrown, attempt.payload);
-  return withHistoryEntry(attempt, applyRetryPolicy(attempt, error), error);
+  const { consumer, envelope } = attempt;
+  const call = { who: `consumer ${consumer.name}`, id: envelope.messageId, call: attempt, error };
+  const kind = excuseStaleStatement(consumer, call) ? "staleStatement" : "failed";
+  return withHistoryEntry(attempt, applyRetryPolicy(attempt, { kind, error }), error);
 }
 
 function withHistoryEntry(
@@ -34,7 +38,7 @@ function withHistoryEntry(
   settlement: FailureSettlement,
   error: unknown,
 ): FailureSettlement {
-  // A settlement without an error comes from `NotYet`, which is not a failure and so gets no history entry.
+  // A settlement without an error, as after `NotYet`, records no failure and so gets no history entry.
   if (settlement.error === null) return settlement;
   const outcome = settlement.kind === "dead" ? "dead" : settlement.counted ? "failed" : "deferred";
   const durationMs = Math.round(performance.now() - startedAt);
@@ -45,10 +49,10 @@ function withHistoryEntry(
 
 function applyRetryPolicy(
   { consumer, envelope, attempt, maxAttempts, ageMs }: InboxAttempt,
-  error: unknown,
+  outcome: { readonly kind: "failed" | "staleStatement"; readonly error: unknown },
 ): FailureSettlement {
   const { clock, policy: { backoff, giveUpAfterMs } } = consumer;
-  const settlement = decideSettlement({ kind: "failed", error }, {
+  const settlement = decideWithReruns(consumer, envelope.messageId, outcome, {
     receiverKey: consumer.name,
     who: describeConsumer(consumer),
     publishes: false,
@@ -64,12 +68,14 @@ function applyRetryPolicy(
     orphanAfterMs: consumer.settings.orphanAfterMs,
     giveUpAfterMs,
     maxRetryAfterMs: consumer.settings.maxRetryAfterMs,
-  }, Math.random());
+  });
   switch (settlement?.kind) {
     case "retryAt":
       return { kind: "parked", counted: true, wait: { ms: settlement.delayMs }, error: settlement.error };
     case "deferredUntil":
       return { kind: "parked", counted: false, wait: { ms: settlement.delayMs }, error: settlement.error };
+    case "postponed":
+      return { kind: "parked", counted: false, wait: { ms: settlement.delayMs }, error: null };
     case "notYetUntil":
       return { kind: "parked", counted: false, wait: { until: settlement.until }, error: null };
     case "cancelled":
@@ -78,7 +84,7 @@ function applyRetryPolicy(
     case "dead": {
       // An uncounted deferral dies because giveUpAfter has passed, not because attempts ran out.
       const spent = settlement.counted ? "exhausted" : "givenUp";
-      const reason = isThrown(error, PermanentFailure) ? "permanent" : spent;
+      const reason = isThrown(outcome.error, PermanentFailure) ? "permanent" : spent;
       return { kind: "dead", counted: settlement.counted, reason, error: settlement.error };
     }
     default:

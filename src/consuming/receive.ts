@@ -6,7 +6,7 @@ import type { Fence } from "../storage/settlement.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
-import { decideOrRelease, DUE_NOW, runUnderClaim } from "./settle.ts";
+import { decideOrRelease, decideRerun, DUE_NOW, runUnderClaim } from "./settle.ts";
 import {
   classifyFailure,
   inHandlerTransaction,
@@ -107,11 +107,11 @@ async function receiveInside(work: PreparedMessage, row: KeptMessage, skipsHandl
     // The handler declined the message, which counts as processed. Its throw rolled back the inbox row too, so record
     // the message again without running the handler.
     if (failure && isNoLongerNeeded(error)) return await receiveInside(work, row, true);
-    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, DUE_NOW, { error });
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, decideRerun(work), { error });
     // Not a handler failure: it never started, was interrupted, or met an outage. The message is delivered again, and
     // is a duplicate if it did commit.
     if (begun === undefined || isInterruption(error) || blame === "outage" || blame === "either") throw error;
-    const decision = hasSessionEnded && blame === undefined ? DUE_NOW : decideOrRelease(work, error);
+    const decision = hasSessionEnded && blame === undefined ? decideRerun(work) : decideOrRelease(work, error);
     return await storeUnprocessed(consumer, worker, row, decision, { error });
   }
   return report(consumer, outcome, row);
@@ -135,7 +135,7 @@ async function receiveOutside(work: PreparedMessage, row: KeptMessage): Promise<
       return { fence, isStale: true };
     });
   } catch (error) {
-    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, DUE_NOW, { error });
+    if (isLockConflict(error)) return await storeUnprocessed(consumer, worker, row, decideRerun(work), { error });
     if (!isBegun || isInterruption(error) || isDatabaseUnreachable(error)) throw error;
     return await storeUnprocessed(consumer, worker, row, decideOrRelease(work, error), { error });
   }

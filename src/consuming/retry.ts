@@ -4,7 +4,15 @@ import { type ClaimedMessage, type InboxSettlement, LockConflict } from "../stor
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
-import { decideOrRelease, DUE_NOW, record, reportLostClaim, reportSettlement, runUnderClaim } from "./settle.ts";
+import {
+  decideOrRelease,
+  decideRerun,
+  DUE_NOW,
+  record,
+  reportLostClaim,
+  reportSettlement,
+  runUnderClaim,
+} from "./settle.ts";
 import {
   classifyFailure,
   inHandlerTransaction,
@@ -179,6 +187,6 @@ async function postpone(work: PreparedMessage, { fence }: ClaimedMessage, error:
   if (claims.outage.stop) await claims.settle(fence, afterOutage(work, error));
 }
 
-function afterOutage({ consumer, ageMs }: PreparedMessage, error: unknown): InboxSettlement {
-  return { ...DUE_NOW, wait: { ms: outageWaitMs(consumer.policy.backoff, ageMs, Math.random(), error) } };
+function afterOutage(work: PreparedMessage, error: unknown): InboxSettlement {
+  return decideRerun(work, outageWaitMs(work.consumer.policy.backoff, work.ageMs, Math.random(), error));
 }

@@ -10,7 +10,8 @@ import type { InboxAttempt } from "./inbox_attempt.ts";
 import { Interrupted } from "./timeout.ts";
 import { isInterruption, isLockConflict, isNoLongerNeeded, type PreparedMessage, runHandler } from "./execute.ts";
 import type { Worker } from "./worker.ts";
-import { excuseStaleStatement } from "../retry/stale_statements.ts";
+import { minRerunWaitMs } from "../retry/backoff.ts";
+import { countRerun } from "../retry/reruns.ts";
 
 const log = logger(["consuming"]);
 
@@ -38,9 +39,13 @@ const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
 /** Decides the settlement of a failed attempt. An interruption, early lock conflict or stale statement uses none. */
 export function decideOrRelease(attempt: InboxAttempt, error: unknown): FailureSettlement {
   const isReleased = isInterruption(error) || isLockConflict(error) && attempt.ageMs < LOCK_CONFLICT_GRACE_MS;
-  const { consumer, envelope } = attempt;
-  const call = { who: `consumer ${consumer.name}`, id: envelope.messageId, call: attempt, error };
-  return isReleased || excuseStaleStatement(consumer, call) ? DUE_NOW : decideInboxSettlement(attempt, error);
+  return isReleased ? decideRerun(attempt) : decideInboxSettlement(attempt, error);
+}
+
+/** Parks a message for `waitMs` without using an attempt, or for longer if that keeps happening to it. */
+export function decideRerun({ consumer, envelope }: InboxAttempt, waitMs: number = 0): FailureSettlement {
+  const minWaitMs = minRerunWaitMs(consumer.policy.backoff, countRerun(consumer, envelope.messageId));
+  return { ...DUE_NOW, wait: { ms: Math.max(waitMs, minWaitMs) } };
 }
 
 /** Runs a `site: "outside"` handler under a committed claim, then records the outcome. */

@@ -1,6 +1,5 @@
 /** The delays before a failed delivery or consumed message is tried again. Callers supply the random numbers. */
 import { failureCauseOf } from "../util/failure_policy.ts";
-import { isStaleStatement } from "../storage/shared/driver_errors.ts";
 
 /** Exponential backoff parameters, in milliseconds. */
 export interface BackoffPolicy {
@@ -27,6 +26,25 @@ export function backoffMs(backoff: BackoffPolicy, attempt: number, random: numbe
   return ceilingMs(backoff, attempt) * random;
 }
 
+/** A stale statement fails once on each connection, and most drivers' pools have ten. */
+export const PROMPT_RERUNS = 10;
+const FIRST_RERUN_WAIT_MS = 100;
+/** Slower than doubling, because a handler with several stale statements may need dozens of reruns. */
+const RERUN_WAIT_GROWTH = 1.25;
+/** Work must resume within a minute of an outage's end. */
+const MAX_RERUN_WAIT_MS = 30_000;
+
+/**
+ * The shortest delay before a rerun that uses no attempt. `maxAttempts` does not limit such reruns, so without a delay
+ * a lasting fault would call the handler as fast as it can fail.
+ *
+ * @param reruns how many such reruns the delivery or message has had
+ */
+export function minRerunWaitMs({ capMs }: BackoffPolicy, reruns: number): number {
+  if (reruns < PROMPT_RERUNS) return 0;
+  return Math.min(FIRST_RERUN_WAIT_MS * RERUN_WAIT_GROWTH ** (reruns - PROMPT_RERUNS), capMs, MAX_RERUN_WAIT_MS);
+}
+
 const MAX_OUTAGE_WAIT_MS = 45_000;
 
 /**
@@ -37,7 +55,5 @@ const MAX_OUTAGE_WAIT_MS = 45_000;
 export function outageWaitMs({ baseMs, capMs }: BackoffPolicy, ageMs: number, random: number, error: unknown): number {
   // A lost session is detected by asking a server that works again, and that has already taken most of the minute.
   if (failureCauseOf(error) === "sessionGone") return 0;
-  // Only running the statement again gets it prepared again.
-  if (isStaleStatement(error)) return 0;
   return random * Math.min(Math.max(baseMs, ageMs), capMs, MAX_OUTAGE_WAIT_MS);
 }

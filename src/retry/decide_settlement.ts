@@ -12,7 +12,7 @@ import { BrokerUnavailable, NoLongerNeeded, ReceiverTimeout, TopicUnavailable } 
 import { type Blame, blameFor, describeCause, type FailureCause, failureCauseOf } from "../util/failure_policy.ts";
 import { dateOf, type Instant } from "../util/instant.ts";
 import type { Settlement } from "../storage/settlement.ts";
-import { backoffMs, type BackoffPolicy, ceilingMs, outageWaitMs } from "./backoff.ts";
+import { backoffMs, type BackoffPolicy, ceilingMs, minRerunWaitMs, outageWaitMs, PROMPT_RERUNS } from "./backoff.ts";
 import { errorText, storable } from "./error_text.ts";
 import { VERSION_SKEW_RETRY_MS } from "./version_skew.ts";
 import type { Outcome } from "./outcome.ts";
@@ -32,6 +32,8 @@ export interface RetryContext {
   readonly maxAttempts: number;
   /** How many of the row's claims expired without an outcome. */
   readonly lapses: number;
+  /** How often this process has rerun it without using an attempt; see `isAutomaticRerun`. Default 0. */
+  readonly reruns?: number | undefined;
   /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
   readonly ambiguousFailures?: number | undefined;
   /** Whether the receiver has `circuitBreaker`, and nothing shows yet that this failure is the delivery's own. */
@@ -74,6 +76,23 @@ const MAX_AMBIGUOUS_WAIT_MS = 25_000;
  * @param random a number from 0 up to but not including 1
  */
 export function decideSettlement(outcome: Outcome, context: RetryContext, random: number): Settlement | null {
+  const settlement = settlementFor(outcome, context, random);
+  if (!isAutomaticRerun(outcome, settlement)) return settlement;
+  return { ...settlement, delayMs: Math.max(settlement.delayMs, minRerunWaitMs(context.backoff, context.reruns ?? 0)) };
+}
+
+/** Whether failed work will run again without using an attempt, after a delay that its handler did not choose. */
+export function isAutomaticRerun(
+  outcome: Outcome,
+  settlement: Settlement | null,
+): settlement is Extract<Settlement, { readonly kind: "postponed" | "deferredUntil" }> {
+  // These wait for another release, and nothing has run.
+  if (outcome.kind === "undeclaredEvent" || outcome.kind === "newerVersion") return false;
+  if (outcome.kind === "failed" && isThrown(outcome.error, RetryAfter)) return false;
+  return settlement?.kind === "postponed" || settlement?.kind === "deferredUntil";
+}
+
+function settlementFor(outcome: Outcome, context: RetryContext, random: number): Settlement | null {
   switch (outcome.kind) {
     case "succeeded":
       return successSettlement(context);
@@ -110,6 +129,11 @@ export function decideSettlement(outcome: Outcome, context: RetryContext, random
       };
     case "databaseOutage":
       return { kind: "postponed", delayMs: outageWaitMs(context.backoff, context.owedForMs, random, outcome.error) };
+    case "staleStatement":
+      // Only running the statement again gets it prepared again. Once the reruns back off, the row shows why it waits.
+      return (context.reruns ?? 0) < PROMPT_RERUNS
+        ? { kind: "postponed", delayMs: 0 }
+        : { kind: "deferredUntil", delayMs: 0, error: errorText(outcome.error, context.who) };
     case "released":
       return { kind: "released" };
     case "notEnqueued":

@@ -11,7 +11,8 @@
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
  * - `enqueued`: the row was sent to the task queue, whose worker records the outcome.
  * - `notEnqueued`: it could not be sent there, and will be claimed again.
- * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing, or a statement was stale.
+ * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
+ * - `staleStatement`: the handler sent a statement that was prepared before its table changed.
  */
 export type Outcome =
   | { readonly kind: "succeeded" }
@@ -25,6 +26,7 @@ export type Outcome =
   | { readonly kind: "enqueued" }
   | { readonly kind: "notEnqueued" }
   | { readonly kind: "databaseOutage"; readonly error: unknown }
+  | { readonly kind: "staleStatement"; readonly error: unknown }
   | { readonly kind: "released"; readonly reason?: Error }
   | { readonly kind: "lost" }
   | { readonly kind: "unrecorded"; readonly error: unknown };

@@ -18,7 +18,7 @@ const masks = new WeakMap<readonly Attempt[], Mask>();
 /** Adds a history entry to the settlement of an attempt that failed, and masks private values. */
 export function withHistoryEntry(core: Core, attempt: Attempt, settlement: Settlement): Masked<Settlement> {
   const { outcome, startedAt } = attempt;
-  if (outcome?.kind !== "failed" && outcome?.kind !== "undecodable") return settlement;
+  if (outcome === undefined || !("error" in outcome)) return settlement;
   if (settlement.kind === "cancelled") return withMask(settlement, maskFor(core, attempt));
   if (settlement.kind !== "retryAt" && settlement.kind !== "deferredUntil" && settlement.kind !== "dead") {
     return settlement;

@@ -7,7 +7,8 @@ import type { Core } from "../../core.ts";
 import { DatabaseUnreachable, NoLongerNeeded, WorkFailed } from "../../errors.ts";
 import type { TxScope } from "../../firing/transaction.ts";
 import { isControlError, isThrown } from "../../retry/control_errors.ts";
-import { decideSettlement, successSettlement } from "../../retry/decide_settlement.ts";
+import { successSettlement } from "../../retry/decide_settlement.ts";
+import { decideWithReruns } from "../../retry/reruns.ts";
 import type { Answer, Settlement } from "../../storage/settlement.ts";
 import { blameOf } from "../../storage/shared/errors.ts";
 import { withDelayStart } from "../../storage/shared/settle.ts";
@@ -53,7 +54,7 @@ function decide(core: Core, attempt: Attempt): void {
   // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
   if (hasSucceeded(attempt)) return void (attempt.settlement = successSettlement(core.settings));
   excuseFailure(core, attempt);
-  const settlement = decideSettlement(attempt.outcome!, retryContextOf(core, attempt), Math.random());
+  const settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, retryContextOf(core, attempt));
   attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
 }
 
@@ -63,9 +64,8 @@ function excuseFailure(core: Core, attempt: Attempt): void {
   if (outcome?.kind !== "failed" || hasChosenSettlement(attempt)) return;
   const { error } = outcome;
   const call = { who: `receiver ${delivery.receiverKey}`, id: delivery.fence.id, call: batch ?? attempt, error };
-  if (isAcknowledgementBlocked(attempt) || excuseStaleStatement(core, call)) {
-    attempt.outcome = { kind: "databaseOutage", error };
-  }
+  if (isAcknowledgementBlocked(attempt)) attempt.outcome = { kind: "databaseOutage", error };
+  else if (excuseStaleStatement(core, call)) attempt.outcome = { kind: "staleStatement", error };
 }
 
 /** Keeps an unresponsive connection from holding a slot or delaying shutdown forever. */

@@ -210,7 +210,8 @@ async function callOnFailure(
   stored: string,
 ): Promise<void> {
   const onFailure = receiver?.policy.onFailure;
-  if (onFailure === undefined || (outcome?.kind !== "failed" && outcome?.kind !== "lapsedTooOften")) return;
+  if (onFailure === undefined) return;
+  if (outcome?.kind !== "failed" && outcome?.kind !== "staleStatement" && outcome?.kind !== "lapsedTooOften") return;
   const { event, fence, receiverKey, target } = delivery;
   const failure: DeliveryFailure = {
     deliveryId: fence.id,

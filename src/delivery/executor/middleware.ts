@@ -64,6 +64,7 @@ function errorOf({ outcome, interruption }: Attempt): { readonly thrown: unknown
   switch (outcome?.kind) {
     case "failed":
     case "databaseOutage":
+    case "staleStatement":
     case "unrecorded":
       return { thrown: outcome.error };
     case "lost":

@@ -9,7 +9,6 @@ import {
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
-import { isStaleStatement } from "../../storage/shared/driver_errors.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
@@ -145,10 +144,10 @@ export class Suspensions {
 
   /**
    * An outage uses no attempt, so its deliveries keep coming due, and a single pass might never end. This leaves the
-   * receiver, or its target, to the next pass. Stale statements have their own limit.
+   * receiver, or its target, to the next pass.
    */
   limitDatabaseOutages({ outcome, delivery }: Attempt): void {
-    if (outcome?.kind !== "databaseOutage" || isStaleStatement(outcome.error)) return;
+    if (outcome?.kind !== "databaseOutage") return;
     const outages = (this.#outagesById.get(delivery.fence.id) ?? 0) + 1;
     this.#outagesById.set(delivery.fence.id, outages);
     if (outages < MAX_OUTAGES_PER_PASS) return;

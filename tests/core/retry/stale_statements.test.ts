@@ -4,8 +4,9 @@ import { excuseStaleStatement } from "../../../src/retry/stale_statements.ts";
 import { isStaleStatement } from "../../../src/storage/shared/driver_errors.ts";
 import type { Storage } from "../../../src/storage/storage.ts";
 import { systemClock } from "../../../src/util/clock.ts";
+import { PARTNER_ERRORS, staleStatement } from "../../support/database_errors.ts";
 
-const error = { code: "0A000", routine: "RevalidateCachedQuery" };
+const error = staleStatement();
 
 function given(maxTransactions: number) {
   let now = 0;
@@ -25,8 +26,16 @@ function given(maxTransactions: number) {
 describe("stale prepared statements", () => {
   it("are recognised inside the errors of ORMs", () => {
     const prisma = new Error("Raw query failed. Code: `0A000`. Message: `cached plan must not change result type`");
-    const stale = [error, { cause: { cause: error } }, { driverError: error }, prisma, { code: "ER_NEED_REPREPARE" }];
+    prisma.name = "PrismaClientKnownRequestError";
+    const mysql = Object.assign(new Error("translated"), { code: "ER_NEED_REPREPARE" });
+    const stale = [error, { cause: { cause: error } }, { driverError: error }, prisma, mysql];
     assert.deepEqual([...stale, { code: "0A000" }, null, "text"].filter(isStaleStatement), stale);
+  });
+
+  it("are not recognised in a partner's response, or in the parameters that an ORM's error quotes", () => {
+    const duplicate = Object.assign(new Error("duplicate key"), { name: "PostgresError", code: "23505" });
+    const quoting = new Error(`Failed query, params: ${error.message}`, { cause: duplicate });
+    assert.deepEqual([...PARTNER_ERRORS, quoting].filter(isStaleStatement), []);
   });
 
   it("have a limit of reruns for each receiver, which grows with the pool", () => {

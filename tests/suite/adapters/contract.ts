@@ -26,7 +26,7 @@ import { startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
-import { type Fixture, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
+import { type Fixture, isOnMysql, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 import { resetOutbox } from "../../../src/testing/mod.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
@@ -118,6 +118,19 @@ export function ormContract(name: OrmName): void {
       await resetOutbox(outbox, { allowOutsideTests: true });
       assert.deepEqual([await events(), await statuses(), await orders()], [[], [], [1]]);
     });
+
+    if (!isSqlite && !isOnMysql(name)) {
+      it("its error for a stale prepared statement uses no attempt", async () => {
+        await deliver(async (ctx) => {
+          const { client } = await ctx.transaction();
+          await orm.raw(client, "prepare all_orders as select * from orders", []);
+          await orm.raw(client, "alter table orders add column note text", []);
+          await orm.raw(client, "execute all_orders", []);
+        });
+        const rows = await orm.storage.findDeliveries({});
+        assert.deepEqual(rows.map((row) => [row.status, row.attempts, row.lastError]), [["pending", 0, null]]);
+      });
+    }
 
     for (const hasAdapter of RECIPES.some((one) => one === name) ? [true] : [false, true]) {
       describe(hasAdapter ? "joined with the adapter" : "joined without setup", () => {

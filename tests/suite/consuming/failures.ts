@@ -18,6 +18,7 @@ import { claimParked } from "../../../src/consuming/receive_message.ts";
 import { retry } from "../../../src/consuming/retry.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
 import { message, OrderPlaced, raw } from "./samples.ts";
+import { staleStatement } from "../../support/database_errors.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
 import { HANG_LIMIT_MS, turn } from "../../support/wait_for.ts";
 
@@ -29,7 +30,7 @@ export const failureCases: Cases = {
   "a stale prepared statement uses no attempt, on arrival or on a retry": async (given) => {
     const attempts: number[] = [];
     const one = billing(given, (_, ctx) => {
-      if (attempts.push(ctx.attempt) < 8) throw new Error("cached plan must not change result type");
+      if (attempts.push(ctx.attempt) < 8) throw staleStatement();
     });
     assert.equal(await receiveMessage(one, message()), "parked");
     assert.equal((await retryParked(one)).at(-1), "processed");

@@ -7,12 +7,14 @@ import { onceCases } from "./once.ts";
 import { outsideCases } from "./outside.ts";
 import { rankCases } from "./ranks.ts";
 import { readingCases } from "./reading.ts";
+import { rerunCases } from "./reruns.ts";
 import { runningCases } from "./running.ts";
 
 /** Every case of consumers, by topic. */
 export const topics: Readonly<Record<string, Cases>> = {
   "deduplication": onceCases,
   "failure handling": failureCases,
+  "reruns without an attempt": rerunCases,
   ranks: rankCases,
   "reading messages": readingCases,
   "exact values": exactValueCases,

@@ -45,6 +45,7 @@ import { lateFailureCases } from "./maintenance/late_failures.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
+import { rerunCases } from "./retry/reruns.ts";
 import { rejectedOutcomeCases } from "./delivery/rejected_outcomes.ts";
 import { outsideCases } from "./firing/outside.ts";
 import { ownTransactionCases } from "./firing/own_transaction.ts";
@@ -177,6 +178,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "eager receivers": eagerCases,
   "after the commit": afterCommitCases,
   outcomes: outcomeCases,
+  "reruns without an attempt": rerunCases,
   "rejected outcomes": rejectedOutcomeCases,
   "control errors": thrownCases,
   deferrals: deferralCases,
