@@ -11,6 +11,7 @@ import { logger } from "../../util/log.ts";
 import { isFirstTime } from "../../util/once.ts";
 import {
   arePartsOfOne,
+  eventsInUse,
   isPartOf,
   orderedReceiversIn,
   overlaps,
@@ -101,7 +102,7 @@ function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): Oth
   return profiles.flatMap((stored) => {
     const relation = relationOf(stored, own, profiles);
     if (relation === "own") return [];
-    const theirEvents = new Set(stored.events);
+    const theirEvents = eventsInUse(stored, own, profiles);
     const appliesTo = (eventName: string): boolean => {
       if (core.registry.events.has(eventName)) {
         // Under our own name, that profile could be an earlier release's.

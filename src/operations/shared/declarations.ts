@@ -27,6 +27,8 @@ export interface StoredProfile extends Profile {
   readonly app: string;
   readonly role: Role;
   readonly lastSeen: Instant;
+  /** Its events, and those of the profiles that it replaced: other workers' and earlier releases'. */
+  readonly allEvents: readonly string[];
 }
 
 /** The parts of an outbox that its declarations are made from. */
@@ -34,6 +36,14 @@ export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | 
 
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
+
+/**
+ * The kind of the rows that name a profile's events. An application's workers replace each other's profile, so that
+ * the latest retention applies, but these rows add up. MySQL limits a kind to 32 characters.
+ */
+function eventKindOf(role: Role, profileName: string): string {
+  return `event ${role} ${profileName.slice(0, 16)}`.trimEnd();
+}
 
 /** This process's own profile. Its lists are sorted, so that equal profiles are equal values. */
 export function profileOf({ registry, settings, isRetentionSet }: Declarant): Profile {
@@ -67,6 +77,22 @@ export function overlaps(first: Profile, second: Profile): boolean {
   return subscriptionsOf(second).some((subscription) => subscriptions.has(subscription));
 }
 
+/**
+ * The events that a stored profile's application may still use. Those that only a replaced profile declared count too,
+ * because a worker may run rarely. The exception is an event that `own` has dropped as well, if the two share a
+ * receiver: a web process and its worker may have different names, and retire an event together.
+ */
+export function eventsInUse(
+  stored: StoredProfile,
+  own: Profile & { readonly app: string },
+  all: readonly StoredProfile[],
+): Set<string> {
+  if (!overlaps(stored, own)) return new Set(stored.allEvents);
+  const everDeclaredHere = new Set(all.filter(({ app }) => app === own.app).flatMap(({ allEvents }) => allEvents));
+  const stillDeclared = new Set([...stored.events, ...own.events]);
+  return new Set(stored.allEvents.filter((event) => stillDeclared.has(event) || !everDeclaredHere.has(event)));
+}
+
 /** Each pair of a receiver and its event, as text. For a profile without such pairs, each event alone. */
 function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
   const pairs = receivers.flatMap(({ key, events }) => events.map((event) => JSON.stringify([key, event])));
@@ -83,6 +109,7 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
   const name = identity.app === DEFAULT_APP ? createHash("sha256").update(firstSubscription).digest("hex") : "";
   return [
     { kind: role, name, definition: JSON.stringify(profile) },
+    ...profile.events.map((event) => ({ kind: eventKindOf(role, name), name: event, definition: "{}" })),
     ...registry.orderedKeys.map((key) => ({
       kind: ORDERED,
       name: key,
@@ -100,10 +127,15 @@ export function profilesIn(
   announcements: readonly LastAnnouncement[],
 ): StoredProfile[] {
   const announcedApps = new Set(announcements.map(({ app }) => app));
-  return records.flatMap(({ app, kind, lastSeen, definition }): StoredProfile[] => {
+  return records.flatMap(({ app, kind, name, lastSeen, definition }): StoredProfile[] => {
     if (kind !== "fires" && kind !== "delivers") return [];
     const profile = JSON.parse(definition) as Profile;
-    return announcedApps.has(app) || profile.receivers.length === 0 ? [{ ...profile, app, role: kind, lastSeen }] : [];
+    if (!announcedApps.has(app) && profile.receivers.length > 0) return [];
+    const eventKind = eventKindOf(kind, name);
+    const recorded = records.filter((row) => row.app === app && row.kind === eventKind).map((row) => row.name);
+    // Release 0.6.0 writes only the profile.
+    const allEvents = [...new Set([...profile.events, ...recorded])];
+    return [{ ...profile, app, role: kind, lastSeen, allEvents }];
   });
 }
 

@@ -148,7 +148,10 @@ async function populateLedger(storage: Storage): Promise<void> {
   assert.deepEqual(await dismissDeliveries(ledger, { deliveryIds: [first!.id], reason: app.NOTE }), { dismissed: 1 });
   const { applications } = coreOf(ledger, "read the declarations").storage;
   await waitFor(
-    async () => (await applications.declarations()).filter((row) => row.app === "ledger").length === 3,
+    async () => {
+      const kinds = (await applications.declarations()).filter(({ app }) => app === "ledger").map(({ kind }) => kind);
+      return ["fires", "delivers", "ordered"].every((kind) => kinds.includes(kind));
+    },
     { what: "the declarations of two roles and an ordered receiver" },
   );
 }

@@ -71,7 +71,81 @@ async function deadInOrder(given: Given, onDead: "block" | "continue") {
   return { full, lacking };
 }
 
+/** Cases in which two workers of one application declare different events, which "shop" declares too. */
+function workerCases(name: string | undefined, role: "fire" | "deliver"): Cases {
+  const workers = `${name ? "named" : "unnamed"} workers that ${role}`;
+  async function start(given: Given, own: typeof Paid, days: number): Promise<void> {
+    // The common receiver gives unnamed workers the same row.
+    const worker = given.outbox([on(Retired, "audit"), on(own, `book.${own.name}`)], app(name, days));
+    await (role === "fire" ? given.fire(worker, Retired(null)) : deliverPending(worker));
+    await backgroundWork(worker);
+  }
+  async function keptByShop(given: Given, days: number): Promise<string[]> {
+    const events = [Paid, Placed, Created];
+    const shop = await ran(given, [on(events, "mail")], app("shop", 30), ...events.map((create) => create(null)));
+    return [...new Set(await leftAfter(given, shop, days))].filter((event) => event !== Retired.name);
+  }
+  return {
+    [`${workers} keep the events of both, until a release lowers the retention`]: async (given) => {
+      for (const own of [Paid, Placed]) await start(given, own, 3650);
+      assert.deepEqual(await keptByShop(given, 3649), ["invoice.paid", "order.placed"]);
+      await start(given, Created, 50);
+      assert.deepEqual(await keptByShop(given, 49), ["invoice.paid", "order.placed", "user.created"]);
+      assert.deepEqual(await keptByShop(given, 51), []);
+    },
+
+    [`${workers} at the same moment keep the events of both`]: async (given) => {
+      await Promise.all([Paid, Placed].map((own) => start(given, own, 3650)));
+      assert.deepEqual(await keptByShop(given, 3649), ["invoice.paid", "order.placed"]);
+    },
+  };
+}
+
 export const sharedTableCases: Cases = {
+  ...workerCases("billing", "fire"),
+  ...workerCases("billing", "deliver"),
+  ...workerCases(undefined, "fire"),
+  ...workerCases(undefined, "deliver"),
+
+  "workers that have turned pruning off keep the events of both": async (given) => {
+    const billing = { app: "billing", settings: { prune: false } };
+    await ran(given, [on(Paid, "ledger")], billing, Paid(null));
+    await ran(given, [on(Created, "account")], billing, Created(null));
+    const shop = await ran(given, [on(Placed, "receipt")], app("shop"), Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 10_000), ["invoice.paid", "user.created"]);
+  },
+
+  "a receiver in common with one worker does not make another worker's events ours": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing"), Paid(null));
+    await ran(given, [on(Created, "email")], app("billing"), Created(null));
+    const shop = await ran(given, [on(Created, "email")], app("shop", 1));
+    assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
+  },
+
+  "an event that a web process and its worker have both retired keeps the worker's retention": async (given) => {
+    const [before, after] = [[on([Paid, Retired], "ledger")], [on(Paid, "ledger")]];
+    await fired(given, given.outbox(before, app("web")), Retired(null));
+    await ran(given, before, app("worker", 1));
+    await fired(given, given.outbox(after, app("web")), Paid(null));
+    assert.deepEqual(await leftAfter(given, await ran(given, after, app("worker", 1)), 2), []);
+  },
+
+  "a profile without rows for its events, as release 0.6.0 writes it, keeps them": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    await given.database.query(`delete from ${given.database.table("declarations")} where kind like 'event%'`);
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Paid, "mail")], app("shop")), 200), ["invoice.paid"]);
+  },
+
+  "releases add no declarations, except for new events": async (given) => {
+    for (const [index, events] of [[Paid], [Placed], [Paid, Placed]].entries()) {
+      await ran(given, [on(events, `ledger${index}`)], { ...app("billing", index + 1), release: `v${index}` });
+    }
+    const rows = await given.database.query(
+      `select name from ${given.database.table("declarations")} where kind like '%delivers' order by name`,
+    );
+    assert.deepEqual(rows.map(({ name }) => name), ["", "invoice.paid", "order.placed"]);
+  },
+
   "each application's events keep its own retention": async (given) => {
     await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
     await ran(given, [on(Created, "welcome")], app("accounts"), Created(null));
