@@ -7,6 +7,7 @@ import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
 import { sharedReceiverFindings } from "./shared_receivers.ts";
+import { keptEventFindings } from "./kept_events.ts";
 import { backlogFindings } from "./backlog.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import { owedCommand } from "../../util/command_line.ts";
@@ -109,14 +110,16 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
   signal?.throwIfAborted();
   const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
   signal?.throwIfAborted();
+  const declarations = await storage.applications.declarations();
   return [
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
-    ...sharedReceiverFindings(await storage.applications.declarations(), core, inspection),
+    ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),
     // These are only `info`, so the verdict need not wait for them.
     ...wasLocked && await isInboxLocked(core) ? [] : await messageFindings(core, inspection.now),
+    ...wasLocked ? [] : await keptEventFindings(declarations, core, inspection),
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),
   ];

@@ -1,13 +1,8 @@
 import type { DeclarationRecord } from "../../storage/applications.ts";
 import { INTAKE_KEY } from "../../storage/intake.ts";
 import type { Inspection } from "../../storage/operations.ts";
-import { arePartsOfOne, type Declarant, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
+import { arePartsOfOne, type Declarant, isRecent, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
-
-/**
- * How recently an application must have delivered. Long enough for a daily job, after which a former name is forgotten.
- */
-const RECENT_MICROS = 25n * 3_600_000_000n;
 
 /**
  * Finds the receivers that are listed here, and that several applications deliver. Claims go by the receiver's key
@@ -20,7 +15,7 @@ export function sharedReceiverFindings(
 ): Finding[] {
   const own = { ...profileOf(declarant), app: declarant.identity.app };
   const delivering = profilesIn(declarations, announced)
-    .filter(({ role, lastSeen }) => role === "delivers" && now - lastSeen < RECENT_MICROS);
+    .filter((stored) => stored.role === "delivers" && isRecent(stored, now));
   // A check before an application's first deployment must find the clash too.
   const applications = delivering.some((stored) => overlaps(stored, own)) ? delivering : [...delivering, own];
   return declarant.registry.durableKeys.flatMap((key): Finding[] => {

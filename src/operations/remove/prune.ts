@@ -8,6 +8,7 @@ import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts
 import type { Progress } from "../../util/progress.ts";
 import { isFirstTime } from "../../util/once.ts";
 import type { PruneBatch, PruneRequest } from "../../storage/operations.ts";
+import { howToForget } from "../shared/declarations.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { CleanupPlan, ERASURE_STEPS, EXPIRY_STEPS } from "./cleanup_plan.ts";
@@ -204,15 +205,11 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
 
 function warnOfKeptEvents(core: Core, app: string, event: string): void {
   if (!isFirstTime(core, `kept events for ${app}`)) return;
-  const [other, ifGone] = app === DEFAULT_APP
-    ? ["an application without a name", "If that was an earlier release of this one"]
-    : ["app {app}", "If that name is no longer in use"];
-  // This application's own announcements keep its deliveries from being orphaned.
-  const tables = app === core.identity.app ? "the table declarations" : "the tables declarations and receivers";
+  const other = app === DEFAULT_APP ? "an application without a name" : "app {app}";
   log.warn(
     `events such as {event} outlive this outbox's retention, because ${other} uses the same tables and may need them ` +
-      `longer. Give each application its own schema or prefix, or set the same retention in both. ${ifGone}, ` +
-      `delete the rows of app {app} from ${tables}`,
+      "longer. Give each application its own schema or prefix, or set the same retention in both. " +
+      howToForget(app, core.identity.app, "{app}"),
     { event, app },
   );
 }

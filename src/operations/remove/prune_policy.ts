@@ -48,10 +48,20 @@ interface OtherRetention extends AppRetention {
 
 /** @param olderThanMs replaces this outbox's `retention` setting */
 export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise<PrunePolicy> {
-  const retentionMs = olderThanMs ?? core.settings.retentionMs;
   // One after the other, so that a scheduled prune needs only one connection.
   const declarations = await core.storage.applications.declarations();
   const announcements = await readAnnouncements(core);
+  return prunePolicyOf(core, declarations, announcements, olderThanMs);
+}
+
+/** Like `readPrunePolicy`, for a caller that has read the records. */
+export function prunePolicyOf(
+  core: Core,
+  declarations: readonly DeclarationRecord[],
+  announcements: readonly LastAnnouncement[],
+  olderThanMs?: number,
+): PrunePolicy {
+  const retentionMs = olderThanMs ?? core.settings.retentionMs;
   const profiles = profilesIn(declarations, announcements);
   // As `owed prune --older-than` without a module: no application is asking, and the operator has chosen the age.
   const isCleanupJob = olderThanMs !== undefined && core.registry.events.size === 0;

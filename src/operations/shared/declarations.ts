@@ -36,6 +36,8 @@ export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | 
 
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
+/** Long enough for a daily job. */
+const RECENT_MICROS = 25n * 3_600_000_000n;
 
 /**
  * The kind of the rows that name a profile's events. An application's workers replace each other's profile, so that
@@ -137,6 +139,25 @@ export function profilesIn(
     const allEvents = [...new Set([...profile.events, ...recorded])];
     return [{ ...profile, app, role: kind, lastSeen, allEvents }];
   });
+}
+
+/** Whether a process has recorded this profile lately, so that its name is still in use. */
+export function isRecent({ lastSeen }: StoredProfile, now: Instant): boolean {
+  return now - lastSeen < RECENT_MICROS;
+}
+
+/**
+ * Tells an operator how to end the retention of an application that is gone.
+ *
+ * @param label stands for `app` in the text, such as a log message's placeholder
+ */
+export function howToForget(app: string, ownApp: string, label: string): string {
+  const ifGone = app === DEFAULT_APP
+    ? "If that was an earlier release of this one"
+    : "If that name is no longer in use";
+  // This application's own announcements keep its deliveries from being orphaned.
+  const tables = app === ownApp ? "the table declarations" : "the tables declarations and receivers";
+  return `${ifGone}, delete the rows of app ${label} from ${tables}`;
 }
 
 /** The ordered receivers among stored declarations, once for each application that has listed them. */

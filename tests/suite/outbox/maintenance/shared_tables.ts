@@ -6,6 +6,7 @@ import {
   deliverPending,
   event,
   type EventInstance,
+  type Finding,
   type Outbox,
   PermanentFailure,
   pruneEvents,
@@ -57,6 +58,19 @@ async function leftAfter(given: Given, outbox: Outbox, days: number, options: Pr
 
 async function clashes(outbox: Outbox): Promise<string[]> {
   return (await checkOutbox(outbox)).filter(({ id }) => id === "R003").map(({ level, what }) => `${level}: ${what}`);
+}
+
+/** What a check says about kept events, some days from now. */
+async function keptFindings(outbox: Outbox, days: number): Promise<Finding[]> {
+  return (await checkOutbox(outbox, { now: later({ hours: 24 * days }) })).filter(({ id }) => id === "R004");
+}
+
+/** Follows a hint that says to delete an application's rows. */
+async function forget({ database }: Given, { hint }: Finding): Promise<void> {
+  const [, name, tables] = hint.match(/delete the rows of app "(\w+)" from the tables? ([\w ]+)/)!;
+  for (const table of ["declarations", "receivers"] as const) {
+    if (tables!.includes(table)) await database.query(`delete from ${database.table(table)} where app = '${name}'`);
+  }
 }
 
 /** An ordered receiver's first delivery is dead, and a process that lacks the receiver is returned. */
@@ -433,6 +447,87 @@ export const sharedTableCases: Cases = {
     shop.clock.advance({ minutes: 1 });
     await given.storage.announce({ app: "shop", release: "", receivers: ["gone"], now: shop.clock.now() });
     assert.deepEqual(await living(shop, 20), { orphaned: 1 });
+  },
+
+  "check names a former name that keeps events, and how to forget it": async (given) => {
+    await ran(given, [on(Paid, "mail")], app("shop", 365), Paid(null));
+    const store = await ran(given, [on(Paid, "mail")], app("store", 7), Paid(null));
+    assert.deepEqual(await keptFindings(store, 6), []);
+    assert.equal((await leftAfter(given, store, 8)).length, 2);
+    const findings = await keptFindings(store, 8);
+    assert.deepEqual(findings, [{
+      id: "R004",
+      level: "info",
+      what: 'app "shop" keeps events such as "invoice.paid" for 365 days, although the retention here is 7 days',
+      hint: "No action needed if it needs them. Otherwise set the same retention in both. If that name is no longer " +
+        'in use, delete the rows of app "shop" from the tables declarations and receivers',
+    }]);
+    await forget(given, findings[0]!);
+    assert.deepEqual([await keptFindings(store, 8), await leftAfter(given, store, 8)], [[], []]);
+  },
+
+  "check names an unnamed earlier release that keeps events": async (given) => {
+    await ran(given, [on(Retired, "drafts")], app(undefined, 365), Retired(null));
+    const outbox = await ran(given, [on(Paid, "ledger")], app(undefined, 7));
+    const [finding] = await keptFindings(outbox, 8);
+    assert.match(finding!.what, /^app "app" \(the default name\) keeps events such as "invoice.drafted"/);
+    await forget(given, finding!);
+    assert.deepEqual(await leftAfter(given, outbox, 8), []);
+  },
+
+  "check names an application that keeps events because it has declared nothing": async (given) => {
+    await ran(given, [on(Paid, "ledger")], app("import"), Paid(null));
+    await given.database.query(`delete from ${given.database.table("declarations")}`); // as with release 0.5.0
+    const shop = await ran(given, [on(Placed, "receipt")], app("shop"));
+    const [finding] = await keptFindings(shop, 91);
+    assert.match(`${finding!.what}. ${finding!.hint}`, /^app "import" .* indefinitely, .* upgrade owed there/);
+    await forget(given, finding!);
+    assert.deepEqual(await leftAfter(given, shop, 91), []);
+  },
+
+  "check tells a cleanup job which application needs its retention": async (given) => {
+    const receivers = [on(Paid, "mail")];
+    await ran(given, receivers, { app: "shop", settings: { prune: false } }, Paid(null));
+    const job = given.outbox([], app("cleanup", 7));
+    const [finding] = await keptFindings(job, 8);
+    assert.match(`${finding!.what}. ${finding!.hint}`, /^app "shop" .* for 90 days, .* set the same retention/);
+    await ran(given, receivers, { app: "shop", settings: { prune: false, retention: { days: 7 } } }, Paid(null));
+    assert.deepEqual([await keptFindings(job, 8), await leftAfter(given, job, 8)], [[], []]);
+  },
+
+  "check says how to release an event that another application has dropped": async (given) => {
+    await ran(given, [on([Paid, Placed], "ledger")], app("billing", 3650), Paid(null));
+    await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
+    const shop = await ran(given, [on(Placed, "receipt")], app("shop", 7), Placed(null));
+    const [finding] = await keptFindings(shop, 8);
+    assert.match(finding!.hint, /delete its rows named "order.placed" from the table declarations$/);
+    await given.database.query(
+      `delete from ${given.database.table("declarations")} where app = 'billing' and name = 'order.placed'`,
+    );
+    assert.deepEqual(await leftAfter(given, shop, 8), ["invoice.paid", "invoice.paid"]);
+  },
+
+  "check finds a former name behind many events of a neighbour": async (given) => {
+    const billing = given.outbox([], { ...app("billing", 3650), events: [Paid] });
+    await fired(given, billing, ...Array.from({ length: 101 }, () => Paid(null)));
+    await ran(given, [on(Placed, "mail")], app("shop", 365), Placed(null));
+    const findings = await keptFindings(given.outbox([on(Placed, "mail")], app("store", 7)), 8);
+    assert.deepEqual(findings.map(({ what }) => what.split(" keeps")[0]), ['app "billing"', 'app "shop"']);
+  },
+
+  "check does not blame another application for an event that is still owed": async (given) => {
+    await fired(given, given.outbox([on(Paid, "mail")], app("shop", 365)), Paid(null));
+    assert.deepEqual(await keptFindings(given.outbox([on(Paid, "mail")], app("store", 7)), 8), []);
+  },
+
+  "check accepts a web process that leaves the retention to its running worker": async (given) => {
+    const web = await ran(given, [on(Paid, "ledger")], app("web"), Paid(null));
+    const worker = clocked(given, [on(Paid, "ledger")], app("worker", 365));
+    worker.clock.advance({ days: 100 });
+    await deliverPending(worker.outbox);
+    await backgroundWork(worker.outbox);
+    assert.deepEqual(await keptFindings(web, 100), []);
+    assert.equal((await keptFindings(web, 102)).length, 1);
   },
 
   "check reports a receiver that two applications deliver": async (given) => {
