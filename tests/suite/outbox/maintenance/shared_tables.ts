@@ -495,6 +495,17 @@ export const sharedTableCases: Cases = {
     assert.deepEqual([await keptFindings(job, 8), await leftAfter(given, job, 8)], [[], []]);
   },
 
+  "deleting a running application's declarations ends the retention of a role that it gave up": async (given) => {
+    const receivers = [on(Paid, "mail")];
+    await ran(given, receivers, app("shop", 365), Paid(null));
+    await ran(given, receivers, app("shop", 7));
+    const job = given.outbox([], app("cleanup", 7));
+    assert.equal((await keptFindings(job, 8)).length, 1);
+    await given.database.query(`delete from ${given.database.table("declarations")} where app = 'shop'`);
+    await ran(given, receivers, app("shop", 7));
+    assert.deepEqual(await leftAfter(given, job, 8), []);
+  },
+
   "check says how to release an event that another application has dropped": async (given) => {
     await ran(given, [on([Paid, Placed], "ledger")], app("billing", 3650), Paid(null));
     await ran(given, [on(Paid, "ledger")], app("billing", 3650), Paid(null));
