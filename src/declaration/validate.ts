@@ -7,6 +7,6 @@ export function validate(
   value: unknown,
 ): SchemaResult<unknown> | Promise<SchemaResult<unknown>> {
   const standard = schema["~standard"];
-  if (standard.vendor === "zod") guardZodPromises(schema);
+  if (standard.vendor === "zod") return guardZodPromises(schema, () => standard.validate(value));
   return standard.validate(value);
 }

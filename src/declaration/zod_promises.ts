@@ -2,77 +2,113 @@
  * Keeps a rejection in a schema of Zod 3, Zod 4 or Zod Mini from ending the process. Relies on Zod's internals.
  *
  * Zod drops promises: that of its first, synchronous try, and all but the first when several callbacks fail.
- * `safeParseAsync` avoids only the former. So each part of the schema is patched to mark the promise that it returns as
- * handled. That changes no result and no error, also in the application's own calls.
+ * `safeParseAsync` avoids only the former. So the parts that lead to a callback are patched to mark the promises that
+ * they return as handled, which changes no result and no error.
+ *
+ * The schema belongs to the application, so the patches are removed before the validation returns. They stay only if a
+ * part returned a promise, because nothing tells when the work that Zod dropped has ended.
  *
  * @module
  */
+import { type Caller, callerOf, type Members } from "./zod_parts.ts";
 
-type Members = Record<string, unknown>;
+/** Marks a wrapper. Registered, so that another copy of this module recognises it too. */
+const PATCH: unique symbol = Symbol.for("owed.zodPatch");
 
-/** A schema or a check. Zod 4 and Mini have `_zod`, and Zod 3 has only `_def`. */
-interface ZodPart extends Members {
-  readonly _zod?: Members & { readonly def: Members };
-  readonly _def?: Members & { readonly effect?: Members };
+type Method = ((...args: unknown[]) => unknown) & { [PATCH]?: Patch };
+
+interface Patch {
+  readonly owner: Members;
+  readonly name: string;
+  readonly original: Method;
 }
 
-/** Schemas share their parts, which must be patched only once. */
-const guarded = new WeakSet<ZodPart>();
-
-/** Patches a schema in place. Ignores any other value. */
-export function guardZodPromises(part: unknown): void {
-  if (!isZodPart(part) || guarded.has(part)) return;
-  guarded.add(part);
-  // This waits until a value reaches the part, because a lazy schema must not be built any earlier.
-  const guardChildren = (): void => childrenOf(part).forEach(guardZodPromises);
-  const { _zod, _def } = part;
-  if (_zod) {
-    observe(_zod, "run", markHandled, guardChildren);
-    observe(_zod, "check", markHandled);
-    observe(_zod.def, "transform", markHandled);
-  } else {
-    observe(part, "_parse", markHandled, guardChildren);
-    observe(_def?.effect, "refinement", markHandled);
-    observe(_def?.effect, "transform", markHandled);
-    // Zod 3 builds a lazy schema again for every value.
-    observe(_def, "getter", guardZodPromises);
+/** Calls `validate`, and handles the promises that the schema drops. */
+export function guardZodPromises<R>(schema: unknown, validate: () => R): R {
+  const caller = callerOf(schema);
+  if (caller === null) return validate();
+  const guard = new Guard();
+  try {
+    guard.cover(caller);
+    return validate();
+  } finally {
+    guard.end();
   }
 }
 
-function markHandled(result: unknown): void {
-  // The check that Zod makes. It is cheaper than `isPromise`, and this runs for every field.
-  if (result instanceof Promise) result.catch(() => {});
-}
+/** The patches that one validation adds. */
+class Guard {
+  #state: "temporary" | "permanent" | "removed" = "temporary";
+  readonly #temporary: Patch[] = [];
 
-/** Passes each result of a method to `onResult`. Does nothing if the method is missing or read-only. */
-function observe(
-  owner: Members | undefined,
-  name: string,
-  onResult: (result: unknown) => void,
-  beforeFirstCall?: () => void,
-): void {
-  const method = owner?.[name];
-  if (typeof method !== "function") return;
-  const observed = function (this: unknown, ...args: unknown[]): unknown {
-    beforeFirstCall?.();
-    beforeFirstCall = undefined;
-    const result = method.apply(this, args);
-    onResult(result);
-    return result;
+  /** Patches a part and its children, unless they are patched already. */
+  cover(caller: Caller | null): void {
+    if (caller === null || this.#state === "removed") return;
+    const { part, children, lateChildren } = caller;
+    const { _zod, _def } = part;
+    if (_zod ? patchOf(_zod, "run") : patchOf(part, "_parse")) return;
+    if (_zod) {
+      this.#observe(_zod, "run", this.#markHandled, lateChildren);
+      this.#observe(_zod, "check", this.#markHandled);
+      this.#observe(_zod.def, "transform", this.#markHandled);
+    } else {
+      this.#observe(part, "_parse", this.#markHandled, lateChildren);
+      this.#observe(_def?.effect, "refinement", this.#markHandled);
+      this.#observe(_def?.effect, "transform", this.#markHandled);
+      // Zod 3 builds a lazy schema again for every value.
+      this.#observe(_def, "getter", (built) => this.cover(callerOf(built)));
+    }
+    for (const child of children) this.cover(child);
+  }
+
+  /** Restores the schema, unless it has returned a promise. */
+  end(): void {
+    const patches = this.#temporary.splice(0);
+    if (this.#state === "permanent") return;
+    this.#state = "removed";
+    for (const patch of patches) {
+      const { owner, name, original } = patch;
+      // Zod replaces a method itself when it compiles a schema.
+      if (patchOf(owner, name) === patch) Reflect.set(owner, name, original);
+    }
+  }
+
+  readonly #markHandled = (result: unknown): void => {
+    // The check that Zod makes.
+    if (!(result instanceof Promise)) return;
+    result.catch(() => {});
+    if (this.#state === "temporary") this.#state = "permanent";
   };
-  // Zod reads properties of these functions, and checks whether they are async.
-  Reflect.set(owner!, name, Object.setPrototypeOf(observed, method));
+
+  /** Passes each result of a method to `onResult`. Does nothing if the method is missing, read-only or patched. */
+  #observe(
+    owner: Members | undefined,
+    name: string,
+    onResult: (result: unknown) => void,
+    lateChildren?: () => Caller[],
+  ): void {
+    if (typeof owner?.[name] !== "function" || patchOf(owner, name)) return;
+    const method = owner[name] as Method;
+    // A copy of a patched part, as `describe` makes, has that part's wrapper.
+    const original = method[PATCH]?.original ?? method;
+    let beforeFirstCall = lateChildren && ((): void => lateChildren().forEach((child) => this.cover(child)));
+    const wrapper: Method = function (this: unknown, ...args: unknown[]): unknown {
+      beforeFirstCall?.();
+      beforeFirstCall = undefined;
+      const result = original.apply(this, args);
+      onResult(result);
+      return result;
+    };
+    // Zod reads properties of these functions, and checks whether they are async.
+    Object.setPrototypeOf(Object.assign(wrapper, original), Object.getPrototypeOf(original));
+    const patch = wrapper[PATCH] = { owner, name, original };
+    // Zod 3 inherits `_parse`. The hidden property stays, because deleting it each time makes Bun parse half as fast.
+    if (!Object.hasOwn(owner, name)) Reflect.defineProperty(owner, name, { writable: true, configurable: true });
+    if (Reflect.set(owner, name, wrapper) && this.#state === "temporary") this.#temporary.push(patch);
+  }
 }
 
-function childrenOf({ _zod, _def }: ZodPart): unknown[] {
-  const definition = _zod?.def ?? _def!;
-  // Leaves out getters, such as `defaultValue`, which would call the application's function.
-  const members = Object.values(Object.getOwnPropertyDescriptors(definition)).flatMap(({ value }) => value);
-  const shape = typeof definition.shape === "function" ? definition.shape() : definition.shape;
-  return [...members, ...Object.values(shape ?? {}), _zod?.innerType];
-}
-
-function isZodPart(value: unknown): value is ZodPart {
-  const part = value as ZodPart | null | undefined;
-  return (part?._zod?.def ?? part?._def) !== undefined;
+function patchOf(owner: Members, name: string): Patch | undefined {
+  const patch = (owner[name] as Method | undefined)?.[PATCH];
+  return patch?.owner === owner ? patch : undefined;
 }

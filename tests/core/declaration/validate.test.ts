@@ -38,6 +38,9 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
       "a later step": zod.string().transform((text) => Promise.resolve(text)).refine(rejecting),
       "a custom type": zod.custom(rejecting),
       "a union's member": zod.union([zod.number(), zod.string().refine(rejecting)]).optional(),
+      "a union's only member": zod.union([zod.string().refine(rejecting)] as never),
+      "a described copy": zod.string().refine(rejecting).describe("A copy"),
+      "a pipe's second step": zod.string().pipe(zod.string().refine(rejecting)),
       "a lazy schema": zod.lazy(() => zod.string().refine(rejecting)),
     }, (field) => zod.object({ from: field, to: zod.array(field) }));
 
@@ -88,6 +91,29 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
       await turn();
     });
 
+    it("guards a callback that was synchronous for earlier values", async () => {
+      const schema = zod.array(zod.lazy(() => zod.string().refine((id) => id === "cached" || rejecting())));
+      assert.deepEqual(validate(schema, ["cached"]), { value: ["cached"] });
+      await assert.rejects(async () => await validate(schema, ["a", "b"]), DOWN);
+      await turn();
+    });
+
+    it("reads a recursive getter only when a value reaches it", async () => {
+      const node: z.ZodType = zod.object({
+        get id() {
+          return declaredLater;
+        },
+        get next() {
+          return node.optional();
+        },
+      });
+      const schema = zod.array(node);
+      assert.deepEqual(validate(schema, []), { value: [] });
+      const declaredLater: z.ZodType = zod.string().refine(rejecting);
+      await assert.rejects(async () => await validate(schema, [{ id: "a", next: { id: "b" } }]), DOWN);
+      await turn();
+    });
+
     it("accepts a frozen part", () => {
       const id: z.ZodType = zod.string().transform(Number);
       Object.freeze(id);
@@ -104,6 +130,21 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
 
 it("a Zod 4 union accepts its synchronous member, although an asynchronous one rejects", async () => {
   assert.deepEqual(await validate(z.union([z.string().refine(rejecting), z.string()]), "a"), { value: "a" });
+  await turn();
+});
+
+it("accepts a late object of Zod 3 that builds itself again at every level", () => {
+  const tree = (): z3.ZodType => z3.late.object(() => ({ next: tree().optional() }));
+  assert.deepEqual(validate(tree(), { next: {} }), { value: { next: {} } });
+});
+
+it("reports the errors of Zod 3's coercions only to the caller", async () => {
+  const field = z3.union([z3.null(), z3.coerce.number()]);
+  const value = { toString: 1 };
+  await assert.rejects(
+    async () => await validate(z3.object({ a: field, b: field }), { a: value, b: value }),
+    TypeError,
+  );
   await turn();
 });
 
