@@ -72,7 +72,8 @@ function withoutDefaults(part: unknown): unknown {
 export function withoutFactories<R>(schema: unknown, work: () => R): R {
   const restore: (() => void)[] = [];
   try {
-    for (const def of definitionsOf(schema, new Set())) {
+    // Finish the search first: it builds lazy schemas, which would keep a stub that they copied from another part.
+    for (const def of [...definitionsOf(schema, new Set())]) {
       for (const [property, stub] of Object.entries(FACTORY_STUBS)) {
         const own = Object.getOwnPropertyDescriptor(def, property);
         if (own === undefined) continue;

@@ -228,6 +228,13 @@ describe("the payload in the catalogue", () => {
     });
   });
 
+  it("keeps the default and fallback of a part that a lazy schema copies", () => {
+    const [currency, count] = [z.string().default("EUR"), z.number().catch(1)];
+    const line = z.lazy(() => z.object({ currency: currency.refine(() => true), count: count.refine(() => true) }));
+    schemaOf(z.object({ currency, count, line }));
+    assert.deepEqual(line.parse({ count: "many" }), { currency: "EUR", count: 1 });
+  });
+
   it("lists each union field once, as required only if all variants require it", () => {
     const card = z.object({ kind: z.literal("card"), id: z.string(), number: z.string() });
     const cash = z.object({ kind: z.literal("cash"), id: z.int() });
