@@ -6,6 +6,7 @@ import { logger } from "../util/log.ts";
 import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
 import { bindMethods } from "../util/bind_methods.ts";
+import { defineUnloggedFields, loggedFields } from "../util/unlogged_fields.ts";
 
 const log = logger(["consumer"]);
 
@@ -38,6 +39,7 @@ export interface ConsumedMessage {
  * consumer has an outbox, `fire(ctx, ...)` fires in the same transaction.
  *
  * A copy such as `{ ...ctx }` has the strings and numbers. Use the original for `fire`, and for all other members.
+ * JSON and console output of the original leave out `key`; those of a copy do not.
  */
 export interface ConsumerContext<Client = unknown> extends ConsumedMessage, Tx<Client> {
   /** The consumer's name. */
@@ -84,7 +86,7 @@ export class HandlerContext implements ConsumerContext, FiringSource {
   readonly messageId: string;
   readonly topic: string;
   readonly version: number;
-  readonly key: string | undefined;
+  declare readonly key: string | undefined;
   readonly occurredAt: Date | undefined;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
@@ -107,7 +109,7 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     this.messageId = envelope.messageId;
     this.topic = envelope.topic;
     this.version = envelope.version;
-    this.key = envelope.key ?? undefined;
+    defineUnloggedFields(this, { key: envelope.key ?? undefined });
     this.occurredAt = envelope.occurredAt;
     this.correlationId = envelope.correlationId;
     this.causationId = envelope.causationId;
@@ -172,6 +174,10 @@ export class HandlerContext implements ConsumerContext, FiringSource {
     } catch (error) {
       return Promise.reject(error);
     }
+  }
+
+  toJSON(): object {
+    return loggedFields(this);
   }
 
   /** Aborts `signal`. */

@@ -33,6 +33,7 @@ export interface DeliveryLog {
  * A handler's second argument: metadata of the event and delivery, and access to the delivery's transaction.
  *
  * A copy such as `{ ...ctx }` has the strings and numbers. Use the original for `fire`, and for all other members.
+ * JSON and console output of the original leave out `key` and `actor`; those of a copy do not.
  */
 export interface DeliveryContext<Client = unknown> {
   /** The outbox's `name`, if it has one. */

@@ -13,6 +13,7 @@ import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 import { bindMethods } from "../util/bind_methods.ts";
+import { defineUnloggedFields, loggedFields } from "../util/unlogged_fields.ts";
 
 /** The context for inline and on-commit receivers, which have no delivery row. */
 export class InlineContext implements DeliveryContext {
@@ -27,8 +28,8 @@ export class InlineContext implements DeliveryContext {
   readonly eventId: string;
   readonly eventName: string;
   readonly version: number;
-  readonly key: string | undefined;
-  readonly actor: string | undefined;
+  declare readonly key: string | undefined;
+  declare readonly actor: string | undefined;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
   readonly #core: Core;
@@ -44,8 +45,7 @@ export class InlineContext implements DeliveryContext {
     this.eventId = event.id;
     this.eventName = event.name;
     this.version = event.version;
-    this.key = event.key ?? undefined;
-    this.actor = event.actor ?? undefined;
+    defineUnloggedFields(this, { key: event.key ?? undefined, actor: event.actor ?? undefined });
     this.correlationId = event.correlationId ?? undefined;
     this.causationId = event.causationId ?? undefined;
     this.receiverKey = receiverKey;
@@ -108,6 +108,10 @@ export class InlineContext implements DeliveryContext {
     return Promise.reject(
       new TypeError(`Cannot acknowledge for receiver "${this.receiverKey}": only a durable receiver has a delivery`),
     );
+  }
+
+  toJSON(): object {
+    return loggedFields(this);
   }
 
   get [inside](): FiringSource {

@@ -14,6 +14,7 @@ import {
 import { Tracker } from "../../firing/tracker.ts";
 import { type FiringSource, TxScope } from "../../firing/transaction.ts";
 import { dateOf } from "../../util/instant.ts";
+import { defineUnloggedFields, loggedFields } from "../../util/unlogged_fields.ts";
 import type { ClaimedDelivery, EventRecord } from "../../storage/records.ts";
 import type { IntakeDelivery } from "../../storage/intake.ts";
 import type { Attempt, AttemptContext, AttemptTransaction } from "../attempt/attempt.ts";
@@ -44,8 +45,8 @@ export class DurableContext implements AttemptContext, FiringSource {
   readonly target: string;
   readonly attempt: number;
   readonly maxAttempts: number;
-  readonly key: string | undefined;
-  readonly actor: string | undefined;
+  declare readonly key: string | undefined;
+  declare readonly actor: string | undefined;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
   readonly #core: Core;
@@ -74,8 +75,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     this.target = delivery.target;
     this.attempt = attempt.number;
     this.maxAttempts = delivery.maxAttempts;
-    this.key = event.key ?? undefined;
-    this.actor = event.actor ?? undefined;
+    defineUnloggedFields(this, { key: event.key ?? undefined, actor: event.actor ?? undefined });
     this.correlationId = event.correlationId ?? undefined;
     this.causationId = event.causationId ?? undefined;
     // Handlers may destructure these. Assigning is cheaper than `bindMethods`, and this runs for every delivery.
@@ -164,6 +164,10 @@ export class DurableContext implements AttemptContext, FiringSource {
     this.#hasAcknowledged = true;
     // Not cached: the caller may have rolled back and be retrying its transaction.
     return this.#track(() => this.#acknowledge(client));
+  }
+
+  toJSON(): object {
+    return loggedFields(this);
   }
 
   /** Aborts `ctx.signal`. */
