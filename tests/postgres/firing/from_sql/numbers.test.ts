@@ -116,6 +116,20 @@ describe("numbers that are fired from SQL", () => {
     assert.equal(logs.lines("warning").filter((line) => line.includes("long number")).length, 1);
   });
 
+  it("are rounded under a union with text, with a warning whose remedy keeps the digits", async () => {
+    const logs = await recordLogs();
+    const seen: unknown[] = [];
+    const Paid = event("paid", { schema: z.union([z.string(), z.number()]) });
+    await using shop = await openShop([receiver(Paid, "see", (share) => void seen.push(share))]);
+    await shop.fireSql(`'paid', to_jsonb((1 / 3.0)::text)`);
+    await deliverPending(shop.outbox);
+    assert.deepEqual(logs.lines("warning"), []);
+    await shop.fireSql(`'paid', to_jsonb(1 / 3.0)`);
+    await deliverPending(shop.outbox);
+    assert.deepEqual(seen, [THIRD, 1 / 3]);
+    assert.match(logs.lines("warning").join("\n"), /^.*paid.* get rounded; to keep every digit, cast it to text$/);
+  });
+
   it("are accepted if an upgrade needs a long decimal as text", async () => {
     const seen: unknown[] = [];
     const Paid = event("paid", { version: 2, upgrade: (share) => (share as string).slice(2), schema: z.string() });
