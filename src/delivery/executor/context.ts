@@ -35,7 +35,7 @@ const log = logger(["receiver"]);
  */
 export class DurableContext implements AttemptContext, FiringSource {
   // Fields, so that `{ ...ctx }` copies them. Objects stay getters on the prototype: they are costly to build or unsafe
-  // to log, and defining getters on each instance would add about a microsecond to every delivery.
+  // to log, and each getter that is defined on the instance, as for `key` and `actor`, slows every delivery.
   readonly outboxName: string | undefined;
   readonly eventId: string;
   readonly eventName: string;
