@@ -45,6 +45,55 @@ it("a wrapped client gets plain values, and reads the pauses outside the transac
   assert.deepEqual([...pauseReads], ["outside"]);
 });
 
+type Driver = (url: string, options: object) => Sql;
+type Report = (text: string, values: unknown[]) => void;
+
+/** A driver that replaces `unsafe` on the client itself. */
+function patching(report: Report): Driver {
+  return (url, options) => {
+    const sql = postgres(url, options);
+    const { unsafe } = sql;
+    return Object.assign(sql, {
+      unsafe(text: string, values: never[] = [], options = {}) {
+        report(text, values);
+        return unsafe(text, [...values], options);
+      },
+    });
+  };
+}
+
+function proxying(report: Report): Driver {
+  return (url, options) => wrapped(postgres(url, options), report);
+}
+
+const WRAPPED_DRIVERS: Record<string, (report: Report) => Driver> = {
+  "returns a proxy": proxying,
+  "patches the client": patching,
+  "has the static members and returns a proxy": (report) => Object.assign(proxying(report), postgres),
+  "has the static members and patches the client": (report) => Object.assign(patching(report), postgres),
+  "is a proxy": (report) =>
+    new Proxy(postgres, { apply: (_, self, args) => Reflect.apply(patching(report), self, args) }),
+  "freezes reserved connections": (report) => (url, options) => {
+    const sql = patching(report)(url, options);
+    const { reserve } = sql;
+    return Object.assign(sql, { reserve: async () => Object.freeze(await reserve()) });
+  },
+};
+
+for (const [name, wrap] of Object.entries(WRAPPED_DRIVERS)) {
+  it(`a driver that ${name} gets plain values`, async () => {
+    await using place = await freshSchema(url);
+    const values: unknown[] = [];
+    const storage = postgresStorage(url, { schema: place.schema, driver: wrap((_, given) => values.push(...given)) });
+    await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "mail", () => {})] });
+    await storage.migrate();
+    await outbox.transaction((tx) => fire(tx, Placed(null)));
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
+    assert.deepEqual(values.filter((value) => value instanceof Object), []);
+    assert.ok(values.some((value) => String(value).includes("mail")));
+  });
+}
+
 it("a prune deletes events although the table of an optional step is locked", async () => {
   await using place = await freshSchema(url);
   const logs = await recordLogs();

@@ -15,3 +15,11 @@ for (const [isReused, expected] of [[false, "999ms"], [true, "0"]] as const) {
     assert.equal((await latest!`show lock_timeout`)[0]!.lock_timeout, expected);
   });
 }
+
+it("the application's client gets no lock_timeout if a factory wraps it anew for each pool", async () => {
+  const sql = postgres(url);
+  const storage = postgresStorage(() => new Proxy(sql, {}));
+  await using _closing = { [Symbol.asyncDispose]: () => storage.close() };
+  await storage.wake();
+  assert.equal((await sql`show lock_timeout`)[0]!.lock_timeout, "0");
+});

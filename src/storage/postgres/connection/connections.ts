@@ -12,7 +12,14 @@ import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } fro
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
 import type { Begun, Client, FirstStatement, Parameter, Row, Session, Statement } from "../drivers/client.ts";
-import { adaptClient, configureClient, type Factory, rejectNeonHttp, type Source } from "../drivers/detect.ts";
+import {
+  adaptClient,
+  configureClient,
+  type Factory,
+  type KnownClient,
+  rejectNeonHttp,
+  type Source,
+} from "../drivers/detect.ts";
 import { closingIdleConnections } from "../drivers/idle_connections.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
@@ -72,7 +79,7 @@ export class Connections<Tx> {
   #work: LimitedClient<Tx>;
   readonly #relayPools: RelayPools<Tx> | null;
   /** The driver's client behind the work pool, if a factory made it. */
-  #workDriver: unknown;
+  #workDriver: KnownClient<Tx> | undefined;
   #reusesStatementNames = false;
   #replacedAt = -MIN_POOL_AGE_MS;
   #warnedAt = -Infinity;
@@ -380,9 +387,9 @@ export class Connections<Tx> {
       throw new TypeError("Cannot use a factory with PGlite, which has one connection: pass the database itself");
     }
     // A factory may return the same client each time, and the application's statements must still wait for their locks.
-    const limitsLockWaits = made !== this.#workDriver;
+    // Its options identify it even inside a new wrapper.
+    const limitsLockWaits = made?.options !== this.#workDriver?.options;
     configureClient(made, {
-      isFromUrl: this.#factory instanceof UrlSource,
       startup: options.options,
       limitsLockWaits,
       prepare: mayPrepare && this.prepare,

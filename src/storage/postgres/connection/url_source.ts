@@ -4,7 +4,9 @@ import { isBunSql } from "../drivers/bun_sql.ts";
 import type { Factory } from "../drivers/detect.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { adaptPostgresJs, isPostgresJsClient } from "../drivers/postgresjs/adapter.ts";
+import { useTypedParameters } from "../drivers/postgresjs/typed_parameters.ts";
 import type { PostgresJsClient } from "../drivers/postgresjs/types.ts";
+import { isVersion4 } from "../drivers/postgresjs/versions.ts";
 import { type ConnectionConfig, parseConnectionString } from "./connection_string.ts";
 import { ConnectionSettingError } from "./parameters.ts";
 import { securedFactories } from "./secure_source.ts";
@@ -80,6 +82,7 @@ export class UrlSource<Tx> {
       const client = this.#createClient(driver, pool, ssl);
       // A package manager's override can replace the alias with version 3.
       this.#requireAuthSupport(client);
+      if (isVersion4(client)) useTypedParameters(driver, client);
       return client;
     };
     if (probesTls && ssl === "prefer" && await refusesTls(connect({ max: 1, options: "" }))) {

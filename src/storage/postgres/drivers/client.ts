@@ -85,8 +85,6 @@ export interface Begun<Tx> extends Joined<Tx> {
 
 /** How a client that a factory made is set up. */
 export interface Setup {
-  /** Whether the storage made the client itself, so that the application has not wrapped it. */
-  readonly isFromUrl?: boolean;
   /** Whether to add the relay pools' `lock_timeout` to the start-up options. */
   readonly limitsLockWaits?: boolean;
   /** Start-up options. They apply only if the client has not connected yet. */

@@ -2,8 +2,9 @@
  * Saves the round trip in which postgres.js 4 asks the server for the types of a statement's parameters. They are all
  * declared as text, which our statements cast to the types that they need. Version 3 would ask regardless.
  */
+import { types } from "node:util";
 import type { Parameter } from "../client.ts";
-import type { ParsedOptions } from "./types.ts";
+import type { AnyClient, ParsedOptions } from "./types.ts";
 
 const TEXT_OID = 25;
 
@@ -16,9 +17,25 @@ interface Handle {
 /** Identifies clients by their options, which all of their handles share. */
 const typedClients = new WeakSet<ParsedOptions>();
 
-/** Turns typed parameters on for a client. An application's wrapper may expect plain values, so it must have none. */
-export function useTypedParameters(options: ParsedOptions): void {
-  typedClients.add(options);
+/** Turns typed parameters on for a client of version 4, unless it has a wrapper, which may expect plain values. */
+export function useTypedParameters(driver: object, sql: AnyClient): void {
+  if (isUnwrapped(driver, sql)) typedClients.add(sql.options);
+}
+
+/**
+ * Whether `driver` is postgres.js itself. The application has its own copy, and bundlers rename functions, so neither
+ * identity nor name can tell. A function that only calls the driver lacks its static members.
+ */
+function isUnwrapped(driver: object, sql: AnyClient): boolean {
+  if (!Object.hasOwn(driver, "PostgresError") || types.isProxy(driver) || types.isProxy(sql)) return false;
+  // A wrapper may have copied those members. This query is never started.
+  const values = [""];
+  return (sql.unsafe("select $1::text", values) as { readonly args?: unknown }).args === values;
+}
+
+/** Passes a client's setting on to a reserved connection. That of a wrapper, which may be frozen, is left alone. */
+export function inheritTypedParameters(connection: object, { options }: AnyClient): void {
+  if (typedClients.has(options)) Object.assign(connection, { options });
 }
 
 /** Returns the parameters to pass to a handle's `unsafe`. */

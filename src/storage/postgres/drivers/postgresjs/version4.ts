@@ -4,8 +4,8 @@
  */
 import { evictEach, type Parameter, type Row, type Statement } from "../client.ts";
 import { codeOf } from "../errors.ts";
-import { inheritOptions, run, UNPREPARED } from "./run.ts";
-import { useTypedParameters } from "./typed_parameters.ts";
+import { run, UNPREPARED } from "./run.ts";
+import { inheritTypedParameters } from "./typed_parameters.ts";
 import type { AnyClient, DriverVersion, ParsedOptions, PostgresJsTransaction } from "./types.ts";
 
 interface Version4Client extends AnyClient {
@@ -20,8 +20,7 @@ interface Version4Transaction extends PostgresJsTransaction {
 
 /** The operations of postgres.js 4. */
 export const VERSION_4: DriverVersion = {
-  configure(options, { runsUserStatements, isFromUrl }) {
-    if (isFromUrl) useTypedParameters(options);
+  configure(options, { runsUserStatements }) {
     if (!runsUserStatements) failFastWhenRefused(options);
   },
   runUnpipelined,
@@ -40,7 +39,7 @@ async function runUnpipelined(
 ): Promise<readonly Row[]> {
   const connection = await sql.reserve();
   try {
-    inheritOptions(connection, sql);
+    inheritTypedParameters(connection, sql);
     return await run(connection, statement, parameters, UNPREPARED);
   } finally {
     connection.release();
