@@ -1,4 +1,5 @@
 import { DatabaseUnreachable } from "../errors.ts";
+import { hasSqlState } from "../storage/shared/errors.ts";
 
 /** Process exit codes. A second signal exits with 128 plus the signal number. */
 export const exitCodes = {
@@ -34,6 +35,7 @@ export class NotFoundError extends Error {
 export function exitCodeOf(error: unknown): number {
   if (error instanceof UsageError) return exitCodes.usage;
   if (error instanceof NotFoundError) return exitCodes.negative;
-  if (error instanceof DatabaseUnreachable) return exitCodes.unreachable;
+  // A server that reports a lock timeout has been reached.
+  if (error instanceof DatabaseUnreachable && !hasSqlState(error, "55P03")) return exitCodes.unreachable;
   return exitCodes.failed;
 }

@@ -81,6 +81,12 @@ export function translateFailure(
   return databaseError(what, address, error, failure);
 }
 
+/** Whether a Postgres driver's error, or its translation, has this SQLSTATE. Bun.sql puts that in `errno`. */
+export function hasSqlState(error: unknown, state: string): boolean {
+  const { code, errno } = (error ?? {}) as Partial<Record<string, unknown>>;
+  return code === state || errno === state;
+}
+
 /** Whether a failure leaves no connection, so that a statement's outcome may be unknown. */
 export function leavesNoConnection(cause: FailureCause | undefined): boolean {
   return cause !== undefined && NO_CONNECTION.has(cause);

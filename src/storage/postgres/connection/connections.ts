@@ -31,7 +31,7 @@ import {
   isPreparedElsewhere,
   isStartupOptionError,
 } from "../drivers/errors.ts";
-import { translateFailure } from "../../shared/errors.ts";
+import { databaseError, translateFailure } from "../../shared/errors.ts";
 import { deferredClient } from "./deferred_client.ts";
 import { Failover } from "./failover.ts";
 import { LimitedClient } from "./limited_client.ts";
@@ -206,6 +206,10 @@ export class Connections<Tx> {
       return rows;
     } catch (error) {
       if (causeOf(error) === "connectionLimit") return await this.onWorkPool(what, statement, parameters);
+      // The application did not ask for this timeout, so it is reported like the storage's other deadlines.
+      if (this.#relayPools.isOwnLockTimeout(error)) {
+        throw databaseError(what, this.address, error, { cause: "locked", code: codeOf(error) });
+      }
       // Whatever silenced the relay's connection has probably cut off the work pool too.
       if (causeOf(error) === "noReply") this.lost(work);
       throw this.translateError(what, error);

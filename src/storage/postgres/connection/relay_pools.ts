@@ -7,6 +7,7 @@
  */
 import { realSleep } from "../../../util/clock.ts";
 import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
+import { serverTimeoutOf } from "../../shared/driver_errors.ts";
 import { TRIM_INTERVAL_MS } from "../../shared/pool_trimmer.ts";
 import { SlotList } from "../../../util/slot_list.ts";
 import { text } from "../../sql/columns.ts";
@@ -14,7 +15,6 @@ import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
   isConnectionBroken,
-  isLockTimeout,
   isPreparedElsewhere,
   isStalePlan,
   isStartupOptionError,
@@ -128,9 +128,14 @@ export class RelayPools<Tx> {
       try {
         return await this.#runOnAnyPool(statement, parameters, commit);
       } catch (error) {
-        if (!isLockTimeout(error) || !this.#hasOwnLockTimeout || performance.now() >= giveUpAt) throw error;
+        if (!this.isOwnLockTimeout(error) || performance.now() >= giveUpAt) throw error;
       }
     }
+  }
+
+  /** Whether a statement was ended by the pools' own `lock_timeout`, and not by one that the application set. */
+  isOwnLockTimeout(error: unknown): boolean {
+    return this.#hasOwnLockTimeout && serverTimeoutOf(error) === "locked";
   }
 
   async #runOnAnyPool(

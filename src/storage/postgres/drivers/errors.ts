@@ -125,11 +125,6 @@ export function mayBeRowError(error: unknown): boolean {
     !isFatal(error);
 }
 
-/** Whether `lock_timeout` ended the statement. */
-export function isLockTimeout(error: unknown): boolean {
-  return codeOf(error) === "55P03";
-}
-
 /** Whether a write was rejected as read-only. Also guesses from the causes and message of an application's error. */
 export function mentionsReadOnly(error: unknown, depth = 5): boolean {
   try {

@@ -1,0 +1,106 @@
+// The errors that a program gets from single calls while the outbox's tables stay locked.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { Pool } from "pg";
+import postgres from "postgres4";
+import {
+  consumer,
+  createOutbox,
+  DatabaseUnreachable,
+  deliverOne,
+  deliverPending,
+  deliverTask,
+  drainOutbox,
+  event,
+  handle,
+  listPauses,
+  type Outbox,
+  receiver,
+  retryParked,
+} from "../../../mod.ts";
+import { exitCodeOf } from "../../../src/cli/exit_codes.ts";
+import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
+import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
+import type { Storage } from "../../../src/storage/storage.ts";
+import { errorType } from "../../../src/util/log.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { newBunSql } from "../../support/bun_sql.ts";
+import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { StoppedClock } from "../../support/manual_time.ts";
+import { ofEachPostgresJs } from "../../support/postgresjs.ts";
+import { waitFor } from "../../support/wait_for.ts";
+
+const { url } = postgresUrls().at(-1)!;
+const Placed = event<null>("placed");
+
+type Open = (schema: string) => Storage;
+type Call = (outbox: Outbox) => Promise<unknown>;
+
+const STORAGES: Record<string, Open> = {
+  ...ofEachPostgresJs((driver): Open => (schema) => postgresStorage(url, { driver, schema })),
+  pg: (schema) => postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
+};
+if ("Bun" in globalThis) {
+  STORAGES["Bun.sql"] = (schema) =>
+    postgresStorage((options) => newBunSql(url, options), { schema, maxConnections: 6 });
+}
+
+const OTHER_CALLS: Record<string, Call> = {
+  deliverOne: (outbox) => deliverOne(outbox, "1"),
+  deliverTask: (outbox) => deliverTask(outbox, { v: 1, deliveryId: "1", claimedBy: "relay", claimedAt: "1" }),
+  drainOutbox,
+  retryParked: (outbox) => retryParked(consumer("billing", { outbox, handlers: { orders: handle(Placed, () => {}) } })),
+  listPauses,
+};
+
+/** Returns what `call` throws once it has waited for a lock for as long as a relay pool allows. */
+async function errorUnderLock(open: Open, call: Call, tables = ["events", "inbox", "pauses"]): Promise<unknown> {
+  await recordLogs();
+  await using place = await freshSchema(url);
+  const { schema, sql } = place;
+  await postgresStorage(sql, { schema }).migrate();
+  await using outbox = createOutbox({ storage: open(schema), receivers: [receiver(Placed, "mail", () => {})] });
+  let thrown: unknown;
+  await sql.begin(async (tx) => {
+    await tx.unsafe(`lock table ${tables.map((table) => `${schema}.${table}`)}`);
+    using clock = new StoppedClock();
+    const ended = call(outbox).catch((error) => thrown = error);
+    const waits = () => tx`select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid))`;
+    await waitFor(async () => thrown !== undefined || (await waits()).length > 0, { what: "the wait for the lock" });
+    clock.advance(DEADLINE_MS * 0.8);
+    await ended;
+  });
+  return thrown;
+}
+
+function assertNamesLock(error: unknown): void {
+  assert.ok(error instanceof DatabaseUnreachable, String(error));
+  assert.match(error.message, /has a locked table \(55P03\)/);
+  assert.equal(codeOf(error.cause), "55P03");
+  assert.equal(Object(error).code, Object(error.cause).code);
+  assert.equal(errorType(error), "DatabaseUnreachable (locked: 55P03)");
+  assert.equal(exitCodeOf(error), 1);
+}
+
+for (const [name, open] of Object.entries(STORAGES)) {
+  it(`deliverPending throws DatabaseUnreachable with the code of ${name}`, async () => {
+    assertNamesLock(await errorUnderLock(open, deliverPending));
+  });
+}
+
+for (const [name, call] of Object.entries(OTHER_CALLS)) {
+  it(`${name} throws DatabaseUnreachable with the driver's code`, async () => {
+    assertNamesLock(await errorUnderLock(STORAGES["postgres.js 4"]!, call));
+  });
+}
+
+function withSetting(setting: string): Open {
+  return (schema) =>
+    postgresStorage(`${url}?options=${encodeURIComponent(`-c ${setting}`)}`, { driver: postgres, schema });
+}
+
+it("the application's own lock_timeout throws the driver's error", async () => {
+  const error = await errorUnderLock(withSetting("lock_timeout=50"), deliverPending);
+  assert.equal(errorType(error), "PostgresError (55P03)");
+});
