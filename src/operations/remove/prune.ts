@@ -9,6 +9,7 @@ import type { Progress } from "../../util/progress.ts";
 import { isFirstTime } from "../../util/once.ts";
 import type { PruneBatch, PruneRequest } from "../../storage/operations.ts";
 import { howToForget } from "../shared/declarations.ts";
+import { databaseError, hasSqlState } from "../../storage/shared/errors.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { CleanupPlan, ERASURE_STEPS, EXPIRY_STEPS } from "./cleanup_plan.ts";
@@ -96,7 +97,11 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   requireCanChange(core, options, "prune events");
   const { operations } = core.storage;
   const { record, confirmed } = scopeOf(isSupported(operations.pruneCandidates) ? options : {});
-  const policy = await readPrunePolicy(core, olderThanMs);
+  const policy = await readPrunePolicy(core, olderThanMs).catch((error) => {
+    // Postgres' `statement_timeout` gives the same error here as in the prune's other statements.
+    if (!hasSqlState(error, "57014")) throw error;
+    throw databaseError("prune events", core.storage.address, error, { cause: "serverTimeout", code: "57014" });
+  });
   // Erasures go by the clock whatever `now` says, so a search as of that time could miss them.
   const steps = [...now === undefined ? ERASURE_STEPS : [], ...EXPIRY_STEPS, "cancelStranded" as const];
   const plan = new CleanupPlan(core, steps, { retentionMs: policy.retentionMs, now });

@@ -15,6 +15,7 @@ import {
   handle,
   listPauses,
   type Outbox,
+  pruneEvents,
   receiver,
   retryParked,
 } from "../../../mod.ts";
@@ -103,4 +104,9 @@ function withSetting(setting: string): Open {
 it("the application's own lock_timeout throws the driver's error", async () => {
   const error = await errorUnderLock(withSetting("lock_timeout=50"), deliverPending);
   assert.equal(errorType(error), "PostgresError (55P03)");
+});
+
+it("pruneEvents throws DatabaseUnreachable if statement_timeout ends its first read", async () => {
+  const error = await errorUnderLock(withSetting("statement_timeout=200"), pruneEvents, ["declarations"]);
+  assert.equal(errorType(error), "DatabaseUnreachable (timed out on the server: 57014)");
 });
