@@ -79,6 +79,23 @@ describe(`a factory of Bun.sql behind PgBouncer, Postgres ${version}`, () => {
     }
   }
 
+  for (const settings of [{}, { prepare: true }, { prepare: false }]) {
+    it(`warns of JSON only while it prepares, and the remedies work: ${JSON.stringify(settings)}`, async () => {
+      await using pooler = await startPgbouncer(url, undefined, { pool_mode: "session" });
+      const logs = await recordLogs();
+      const storage = open(pooler.url, settings);
+      await using _closing = { [Symbol.asyncDispose]: () => storage.close() };
+      const json = JSON.stringify({ plan: "pro" });
+      const [row] = await storage.transaction(async ({ client }) =>
+        await client`select jsonb_typeof(${json}::jsonb) as direct, jsonb_typeof(${json}::text::jsonb) as as_text`
+      );
+      const isPrepared = settings.prepare !== false;
+      assert.deepEqual({ ...row }, { direct: isPrepared ? "string" : "object", as_text: "object" });
+      const advice = /prepare changes how JSON is stored.*::text::jsonb.*prepare: false/;
+      assert.equal(logs.lines("warning").filter((line) => advice.test(line)).length, isPrepared ? 1 : 0);
+    });
+  }
+
   it("is silent with prepare: false", async () => {
     await using pooler = await startPgbouncer(url);
     assert.deepEqual(await firstWrites(pooler.url, { prepare: false }), { values: [12345], warnings: [] });

@@ -56,6 +56,14 @@ const MAX_DRAINING_POOLS = 2;
 /** Minimum time between warnings about the server's connection limit. */
 const LIMIT_WARNING_INTERVAL_MS = 60_000;
 
+const POOLER_WARNING =
+  "{address} {behaviour} start-up options (probably a pooler); claims run unprepared, without fixed plans";
+
+const BUN_JSON_ADVICE =
+  "With Bun.sql, prepare changes how JSON is stored: while the pooler keeps prepared statements, " +
+  "a parameter from JSON.stringify is stored as a JSON string. To store the value that it encodes, cast it with " +
+  "::text::jsonb, or set prepare: false on the storage";
+
 const log = logger(["storage", "postgres"]);
 
 /**
@@ -447,7 +455,8 @@ export class Connections<Tx> {
   }
 
   #onPoolerDetected(rejection: unknown): void {
-    log.warn("{address} {behaviour} start-up options (probably a pooler); claims run unprepared, without fixed plans", {
+    const isBunPreparing = this.#reusesStatementNames && this.prepare !== false;
+    log.warn(isBunPreparing ? `${POOLER_WARNING}. ${BUN_JSON_ADVICE}` : POOLER_WARNING, {
       address: this.address,
       behaviour: isStartupOptionError(rejection) ? "rejects" : "ignores",
     });
