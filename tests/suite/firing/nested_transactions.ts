@@ -158,6 +158,23 @@ export function nestedTransactionCases(open: (cleanup: AsyncDisposableStack) => 
     assert.deepEqual(await Promise.all(nested), range(size));
   });
 
+  test("rejects in a background task, with the remedy, if the full pool stands still", async (outbox, size) => {
+    const full = new Barrier(size);
+    const audits: Promise<string>[] = [];
+    const audit = async () => await outbox.transaction(() => "ran");
+    const firstAudit = Promise.withResolvers<string>();
+    const request = () =>
+      outbox.transaction(async () => {
+        await full.arrive();
+        audits.push(audit().catch(String));
+        void audits.at(-1)!.then(firstAudit.resolve);
+        await firstAudit.promise;
+      });
+    await withinHangLimit(Promise.all([...range(size).map(request), full.opened.then(passStandstill)]));
+    assert.match(await firstAudit.promise, /inside another.*open the second one after the first has ended/);
+    assert.equal((await Promise.all(audits)).filter((result) => result === "ran").length, size - 1);
+  });
+
   test("waits in a background task while the outer one runs a statement", async (outbox, size, setup) => {
     const lock = await setup.lock();
     const full = new Barrier(size);
