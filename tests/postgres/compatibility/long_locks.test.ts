@@ -4,6 +4,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres4";
 import {
+  assertFired,
   consumer,
   createOutbox,
   DatabaseUnreachable,
@@ -12,8 +13,8 @@ import {
   deliverTask,
   drainOutbox,
   event,
+  fire,
   handle,
-  listPauses,
   type Outbox,
   pruneEvents,
   receiver,
@@ -52,21 +53,28 @@ const OTHER_CALLS: Record<string, Call> = {
   deliverTask: (outbox) => deliverTask(outbox, { v: 1, deliveryId: "1", claimedBy: "relay", claimedAt: "1" }),
   drainOutbox,
   retryParked: (outbox) => retryParked(consumer("billing", { outbox, handlers: { orders: handle(Placed, () => {}) } })),
-  listPauses,
+  assertFired: (outbox) => assertFired(outbox, Placed),
 };
 
 /** Returns what `call` throws once it has waited for a lock for as long as a relay pool allows. */
-async function errorUnderLock(open: Open, call: Call, tables = ["events", "inbox", "pauses"]): Promise<unknown> {
+async function errorUnderLock(open: Open, call: Call, table = "events"): Promise<unknown> {
   await recordLogs();
   await using place = await freshSchema(url);
   const { schema, sql } = place;
-  await postgresStorage(sql, { schema }).migrate();
-  await using outbox = createOutbox({ storage: open(schema), receivers: [receiver(Placed, "mail", () => {})] });
+  const receivers = [receiver(Placed, "mail", () => {})];
+  {
+    await using firing = createOutbox({ storage: postgresStorage(sql, { schema }), receivers });
+    await firing.storage.migrate();
+    await firing.transaction((tx) => fire(tx, Placed(null)));
+  }
+  await using outbox = createOutbox({ storage: open(schema), receivers });
   let thrown: unknown;
   await sql.begin(async (tx) => {
-    await tx.unsafe(`lock table ${tables.map((table) => `${schema}.${table}`)}`);
+    await tx.unsafe(`lock table ${schema}.${table}`);
+    // These stay readable, or a first call would wait in its check of the sequences instead.
+    await tx.unsafe(`lock table ${schema}.deliveries, ${schema}.inbox in share mode`);
     using clock = new StoppedClock();
-    const ended = call(outbox).catch((error) => thrown = error);
+    const ended = call(outbox).then(() => assert.fail("the call resolved")).catch((error) => thrown = error);
     const waits = () => tx`select from pg_locks where not granted and pg_backend_pid() = any(pg_blocking_pids(pid))`;
     await waitFor(async () => thrown !== undefined || (await waits()).length > 0, { what: "the wait for the lock" });
     clock.advance(DEADLINE_MS * 0.8);
@@ -107,6 +115,6 @@ it("the application's own lock_timeout throws the driver's error", async () => {
 });
 
 it("pruneEvents throws DatabaseUnreachable if statement_timeout ends its first read", async () => {
-  const error = await errorUnderLock(withSetting("statement_timeout=200"), pruneEvents, ["declarations"]);
+  const error = await errorUnderLock(withSetting("statement_timeout=200"), pruneEvents, "declarations");
   assert.equal(errorType(error), "DatabaseUnreachable (timed out on the server: 57014)");
 });
