@@ -4,6 +4,7 @@ import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
 import type { ConsumerReport, Outage } from "../operations/monitor/workers.ts";
 import { hostName, workerName } from "../util/worker_name.ts";
+import { deferredForStaleStatements } from "../retry/stale_statements.ts";
 import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
@@ -272,6 +273,7 @@ class ConsumerRunner {
       consumer: name,
       topics,
       outages: this.#outage ? [this.#outage] : [],
+      staleStatements: deferredForStaleStatements(this.#consumer),
     };
   }
 

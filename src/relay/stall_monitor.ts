@@ -14,6 +14,7 @@ import { errorType, logger } from "../util/log.ts";
 import { Cooldown } from "../util/cooldown.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
+import { deferredForStaleStatements } from "../retry/stale_statements.ts";
 import { VERSION } from "../version.ts";
 import { diagnose, diagnoseTarget, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
@@ -138,6 +139,7 @@ export class StallMonitor {
       targetOutages: bounded(this.#pipeline.suspensions.targetOutages()),
       heldTargets: bounded(this.#pipeline.heldTargets()),
       unhandled: bounded(deliveryStateOf(this.#core).versionSkew.unhandled),
+      staleStatements: bounded(deferredForStaleStatements(this.#core)),
       untakenTasks: bounded(isMonitoring ? this.#untakenTasks : []),
       isPartial,
     };

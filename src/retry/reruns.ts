@@ -3,9 +3,11 @@
  * Their rows do not store that number, so each process keeps its own count.
  */
 import type { Settlement } from "../storage/settlement.ts";
+import type { Clock } from "../util/clock.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { decideSettlement, isAutomaticRerun, type RetryContext } from "./decide_settlement.ts";
 import type { Outcome } from "./outcome.ts";
+import { noteStaleDeferral } from "./stale_statements.ts";
 
 /** Only the most recently rerun are remembered, which spares each success a lookup. */
 const MAX_ENTRIES = 10_000;
@@ -18,7 +20,7 @@ const createCounts = (): Map<string, number> => new Map();
  * @param owner the delivery's outbox, or the message's consumer
  */
 export function decideWithReruns(
-  owner: object,
+  owner: { readonly clock: Clock },
   id: string,
   outcome: Outcome,
   context: RetryContext,
@@ -26,6 +28,9 @@ export function decideWithReruns(
   const reruns = stateOf(owner, createCounts).get(id);
   const settlement = decideSettlement(outcome, { ...context, reruns }, Math.random());
   if (isAutomaticRerun(outcome, settlement)) countRerun(owner, id);
+  if (outcome.kind === "staleStatement" && settlement?.kind === "deferredUntil") {
+    noteStaleDeferral(owner, context.receiverKey);
+  }
   return settlement;
 }
 

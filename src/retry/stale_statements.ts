@@ -76,3 +76,19 @@ function episodeOf(owner: Owner, who: string, id: string): Episode {
   episode.failedAt = now;
   return episode;
 }
+
+/** Longer than the longest delay between two reruns. */
+const REPORTED_FOR_MS = 45_000;
+
+const createDeferralTimes = (): Map<string, number> => new Map();
+
+/** Notes that a receiver or consumer waits for a rerun, because the prompt ones did not repair its statement. */
+export function noteStaleDeferral(owner: Pick<Owner, "clock">, name: string): void {
+  stateOf(owner, createDeferralTimes).set(name, owner.clock.monotonic());
+}
+
+/** The receivers, or the consumer, whose work has lately been deferred for a stale statement. */
+export function deferredForStaleStatements(owner: Pick<Owner, "clock">): string[] {
+  const now = owner.clock.monotonic();
+  return [...stateOf(owner, createDeferralTimes)].filter(([, at]) => now - at < REPORTED_FOR_MS).map(([name]) => name);
+}

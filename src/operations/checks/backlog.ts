@@ -37,6 +37,7 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
     ...await hiddenWaitFindings(core, health, relays, now, pauses.nowMs),
     ...outageFindings(workers, health),
     ...blockedWorkerFindings(workers),
+    ...staleStatementFindings(workers),
     ...activeIn(core, pauses).map(pauseFinding),
     ...await undeliveredFindings(core, health),
   ];
@@ -97,6 +98,19 @@ function blockedWorkerFindings(workers: readonly LiveWorker[]): Finding[] {
   const what = `${blocked.worker} is waiting for the database: ${blocked.databaseError}`;
   const hint = "See that process's log; work resumes by itself after the repair";
   return [{ id: "D007", level: "warning", what, hint }];
+}
+
+/** Such work uses no attempts, so it can wait for hours before it is reported as dead. */
+function staleStatementFindings(workers: readonly LiveWorker[]): Finding[] {
+  const subjects = workers.flatMap(({ kind, staleStatements = [] }) =>
+    staleStatements.map((name) => `${kind === "relay" ? "receiver" : "consumer"} "${name}"`)
+  );
+  return [...new Set(subjects)].map((subject) => ({
+    id: "W014",
+    level: "info",
+    what: `${subject} keeps failing on a statement that was prepared before its table changed`,
+    hint: "If this lasts, restart its process, and reconnect any pooler. To avoid it, list columns instead of *",
+  }));
 }
 
 function heldFinding(what: string): Finding {

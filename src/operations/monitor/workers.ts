@@ -45,6 +45,8 @@ export interface WorkerReport {
   readonly busySlots: number;
   /** Absent up to 0.3.0. Omits single targets. */
   readonly outages?: readonly Outage[];
+  /** The receivers, or the consumer, whose prepared statements stay stale. Absent up to 0.6.0. */
+  readonly staleStatements?: readonly string[];
   /** The class, cause and code of the database error that keeps it from working. */
   readonly databaseError?: string | undefined;
 }

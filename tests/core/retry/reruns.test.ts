@@ -7,6 +7,7 @@ import { RetryAfter } from "../../../src/retry/control_errors.ts";
 import type { RetryContext } from "../../../src/retry/decide_settlement.ts";
 import type { Outcome } from "../../../src/retry/outcome.ts";
 import { countRerun, decideWithReruns } from "../../../src/retry/reruns.ts";
+import { systemClock } from "../../../src/util/clock.ts";
 import { withFailureCause } from "../../../src/util/failure_policy.ts";
 import { staleStatement } from "../../support/database_errors.ts";
 import { itInVirtualTime } from "../../support/virtual_time.ts";
@@ -17,7 +18,7 @@ const context = { backoff, attempt: 1, owedForMs: 0, giveUpAfterMs: 1000, maxRet
 
 /** The delays that one delivery gets if it has this outcome fifty times. */
 function delaysAfter(outcome: Outcome): number[] {
-  const owner = {};
+  const owner = { clock: systemClock };
   const decide = () => decideWithReruns(owner, "1", outcome, context) as { delayMs: number };
   return Array.from({ length: 50 }, () => decide().delayMs);
 }

@@ -1,6 +1,6 @@
 /** Reruns that use no attempt. */
 import assert from "node:assert/strict";
-import { deliverPending, drainOutbox, receiver } from "../../../../mod.ts";
+import { checkOutbox, deliverPending, drainOutbox, receiver } from "../../../../mod.ts";
 import { PARTNER_ERRORS, staleStatement } from "../../../support/database_errors.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";
@@ -61,14 +61,18 @@ export const rerunCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["ledger succeeded 1"]);
   },
 
-  "a relay spaces out the reruns, and the delivery outlasts them": aboutTime(async (given) => {
+  "a relay spaces out the reruns, check names them, and the delivery outlasts them": aboutTime(async (given) => {
     const stale = staleFor(50);
     const outbox = given.outbox([onOrder("ledger", stale.handler, { maxAttempts: 1, giveUpAfter: { seconds: 1 } })]);
     await given.fire(outbox, order());
     await using _relay = await given.relay(outbox);
     await takeTime(65_000);
+    const findings = async () => (await checkOutbox(outbox)).map(({ id, what }) => `${id} ${what}`);
     assert.equal(stale.calls, 33);
-    await takeTime(600_000);
-    assert.deepEqual([stale.calls, await given.outcomes()], [51, ["ledger succeeded 1"]]);
+    assert.deepEqual(await findings(), [
+      'W014 receiver "ledger" keeps failing on a statement that was prepared before its table changed',
+    ]);
+    await takeTime(660_000);
+    assert.deepEqual([stale.calls, await given.outcomes(), await findings()], [51, ["ledger succeeded 1"], []]);
   }),
 };
