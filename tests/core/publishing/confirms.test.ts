@@ -2,16 +2,20 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { BrokerUnavailable, TopicUnavailable } from "../../../mod.ts";
 import { allConfirmed } from "../../../src/publishing/also_as.ts";
+import { turn } from "../../support/wait_for.ts";
 
 describe("the confirms of several messages", () => {
   it("are all awaited", async () => {
-    const last = Promise.withResolvers<void>();
-    let isOver = false;
-    const all = allConfirmed([Promise.resolve(), last.promise]).then(() => isOver = true);
-    await Promise.resolve();
-    assert.equal(isOver, false);
-    last.resolve();
-    await all;
+    const confirmed = [Promise.resolve(), Promise.resolve(), Promise.resolve()];
+    for (const index of confirmed.keys()) {
+      const late = Promise.withResolvers<void>();
+      let isOver = false;
+      const all = allConfirmed(confirmed.with(index, late.promise)).then(() => isOver = true);
+      await turn();
+      assert.equal(isOver, false, `Confirm ${index} was not awaited`);
+      late.resolve();
+      await all;
+    }
   });
 
   it("fail together if one fails", async () => {
