@@ -1,15 +1,41 @@
 import assert from "node:assert/strict";
-import { it } from "node:test";
-import { incidentsOn, rehearse } from "./rehearsal/rehearse.ts";
+import { describe, it } from "node:test";
+import { rehearse } from "./rehearsal/rehearse.ts";
 
 // `deno task proof --only=rehearsal` plays every incident, with a random seed.
 const SEED = 1;
-const CHOSEN = ["two killed deploys", "rollback", "partner outage"];
 
-it("a shop on a libSQL file loses no work to deploys and an outage, and names its waits", async () => {
-  const incidents = incidentsOn("libSQL", SEED).filter((name) => CHOSEN.includes(name));
-  const { violations, figures } = await rehearse("libSQL", { seed: SEED, incidents, isBrief: true });
+/** Plays an incident that must break no rule, and returns whose waits the log and `check` had to explain. */
+async function play(incident: string): Promise<string[]> {
+  const waiting: string[] = [];
+  const { violations } = await rehearse("libSQL", {
+    seed: SEED,
+    incidents: [incident],
+    isBrief: true,
+    onIncident: (_name, { longWaits }) => waiting.push(...longWaits),
+  });
   assert.deepEqual(violations, []);
-  assert.equal(figures.incidents, CHOSEN.length);
-  assert.ok(figures["long waits"]! >= 2, "The rollback and the outage must each make work wait");
+  return waiting.toSorted();
+}
+
+describe("a shop on a libSQL file", () => {
+  it("loses no work to two killed deploys", async () => {
+    assert.deepEqual(await play("two killed deploys"), []);
+  });
+
+  it("explains every wait after a rollback", async () => {
+    assert.deepEqual(await play("rollback"), ["billing", "books", "crm", "encode", "hooks", "mail", "report", "sync"]);
+  });
+
+  it("waits out a partner's outage", async () => {
+    assert.deepEqual(await play("partner outage"), ["crm"]);
+  });
+
+  it("counts the attempts whose error only quotes a stale statement", async () => {
+    assert.deepEqual(await play("partner that quotes a stale statement"), ["billing", "books", "encode", "mail"]);
+  });
+
+  it("passes its probes while it restarts a consumer whose broker is down", async () => {
+    assert.deepEqual(await play("consumer that restarts until its broker is up"), ["publish"]);
+  });
 });

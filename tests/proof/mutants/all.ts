@@ -1,4 +1,5 @@
 import { connectionMutants } from "./connections.ts";
+import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
@@ -32,4 +33,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...retryMutants,
   ...dismissMutants,
   ...erasureMutants,
+  ...diagnosisMutants,
 ];

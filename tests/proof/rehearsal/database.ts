@@ -19,6 +19,8 @@ export interface Link {
   readonly storage: Storage;
   /** Runs the application's SQL in a transaction, as a prepared statement where the driver has them. */
   execute(client: unknown, sql: string): Promise<unknown>;
+  /** Rejects with the driver's error for a statement that was prepared before its table changed. */
+  sendStaleStatement(client: unknown): Promise<unknown>;
   /** Drops the connections for good, as the death of the process does. */
   sever(): void;
 }
@@ -45,6 +47,19 @@ export interface Server {
 
 /** No list in the library has this text. */
 export const REFUSAL = "tenant is being moved";
+
+/** A prepared statement outlives the rollback, so each call names a new one. */
+const STALE_ON_POSTGRES = `do $$
+  declare statement_name text := gen_random_uuid();
+  begin
+    create temporary table rates (cents integer);
+    execute format('prepare %I as select * from rates', statement_name);
+    alter table rates add column currency text;
+    execute format('execute %I', statement_name);
+  end $$`;
+/** MySQL keeps sending this error while its `table_definition_cache` is too small. */
+const STALE_ON_MYSQL =
+  "signal sqlstate 'HY000' set mysql_errno = 1615, message_text = 'Prepared statement needs to be re-prepared'";
 
 export const PREFIXED_TABLES: Database["tables"] = {
   events: "owed_events",
@@ -74,6 +89,7 @@ export async function openPostgres(): Promise<Database> {
     open: (url) => ({
       storage: postgresStorage(url, { driver: postgres }),
       execute: (client, sql) => (client as postgres.Sql).unsafe(sql, [], { prepare: true, simple: false } as object),
+      sendStaleStatement: (client) => (client as postgres.Sql).unsafe(STALE_ON_POSTGRES),
     }),
     lock: async (table) => {
       const sql = connect();
@@ -95,7 +111,8 @@ export async function openMysql(): Promise<Database> {
     query,
     open: (uri) => {
       const storage = mysqlStorage((options) => createPool({ uri, ...options }));
-      return { storage, execute: directSqlIn(storage).execute };
+      const { execute } = directSqlIn(storage);
+      return { storage, execute, sendStaleStatement: (client) => execute(client, STALE_ON_MYSQL) };
     },
     lock: async (table) => {
       const connection = await createConnection(server.url);

@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { listDeliveries, pause, replayEvents, replayMessages, requeueDead, resume, retryNow } from "../../../mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
-import type { Truth } from "./checker.ts";
-import { type Database, REFUSAL } from "./database.ts";
+import { type Database, REFUSAL, undoneBy } from "./database.ts";
 import type { Production } from "./production.ts";
-import { type Handler, isBad, isDone, type Order, type Work, type World } from "./world.ts";
+import type { Release, Shop } from "./shop.ts";
+import type { Cause, Truth } from "./truth.ts";
+import { type Handler, isBad, isDone, type Order, type Probe, TRANSACTIONAL, type Work, type World } from "./world.ts";
 
 /** What an incident works with. The checker watches during `until` and `endure`. */
 export interface Stage {
@@ -18,6 +19,7 @@ export interface Stage {
   place(count: number, details?: Partial<Order>): Promise<Work[]>;
   until(what: string, condition: () => unknown): Promise<void>;
   endure(minutes: number): Promise<void>;
+  expectProbe(shop: Shop, probe: Probe, status: number, body: RegExp): Promise<void>;
 }
 
 export interface Incident extends Truth {
@@ -28,8 +30,23 @@ export interface Incident extends Truth {
 const everything = (): boolean => true;
 const only = (name: Handler) => ({ handler }: Work): boolean => handler === name;
 const isSlow = ({ order, handler }: Work): boolean => order.takesMs?.[handler] !== undefined;
-const UNREACHABLE = /unreachable|cannot reach|connection (lost|refused|closed)/i;
-const LOCKED = /\block(ed|s)?\b/i;
+const isTransactional = ({ handler }: Work): boolean => TRANSACTIONAL.includes(handler);
+const isStale = (work: Work): boolean => isTransactional(work) && work.order.isStale === true;
+const upTo = (reruns: number, applies: (work: Work) => boolean) => (work: Work): number => applies(work) ? reruns : 0;
+
+const POOL_SIZE = 10;
+const DEAD: Cause = { log: /is dead/, check: /^(W005|W012) .*dead/ };
+const LOCKED: Cause = { log: /\blocked\b/, check: /is locked by/, isShared: true };
+const OTHER_RELEASE: Cause = { log: /waiting for another release/, check: /^W009/ };
+
+/** The fault can cut off a transaction, whose handler then runs again. */
+const DATABASE_FAULT: Truth = { isDatabaseFault: true, failingProbe: "/readyz", reruns: upTo(1, isTransactional) };
+const BROKER_OUTAGE: Truth = {
+  stops: only("publish"),
+  reruns: upTo(Infinity, only("publish")),
+  cause: { log: /is unavailable/, check: /^W008/ },
+  findings: ["W007", "W008"],
+};
 
 /** Returns while several kinds of handler are in the middle of an order. */
 async function getBusy({ place, until }: Stage): Promise<void> {
@@ -42,22 +59,31 @@ async function rush({ place }: Stage): Promise<void> {
   await place(30, { takesMs: { books: 100, billing: 100 } });
 }
 
-function outageOf(handler: Handler, minutes: number, cause: RegExp): Incident {
-  return {
-    stops: only(handler),
-    cause,
-    async play({ world, endure }) {
-      world.down.add(handler);
-      await endure(minutes);
-      world.down.delete(handler);
-    },
+function outageOf(handler: Handler, minutes: number): Incident["play"] {
+  return async ({ world, endure }) => {
+    world.down.add(handler);
+    await endure(minutes);
+    world.down.delete(handler);
   };
+}
+
+/** Takes the broker down until the result is disposed, and deploys, so that the new consumer cannot subscribe. */
+async function deployWithoutBroker({ production, world, until }: Stage, release: Release): Promise<AsyncDisposable> {
+  world.down.add("publish");
+  await until("the queue to be empty", () => world.work.filter(only("billing")).every(isDone));
+  world.refusesSubscriptions = true;
+  await production.deploy(release);
+  return undoneBy(() => {
+    world.down.delete("publish");
+    world.refusesSubscriptions = false;
+  });
 }
 
 function twoKillsDuring(handler: Handler, orders: number, ms: number): Incident {
   return {
     stops: isSlow,
-    cause: /crash|lapse/,
+    cause: { log: /crash/, check: /^W007 .*crash/ },
+    findings: ["W007"],
     async play({ production, place, until }) {
       const work = (await place(orders, { takesMs: { [handler]: ms } })).filter(isSlow);
       for (let kills = 0; kills < 2; kills++) {
@@ -84,7 +110,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   "delivery that crashes its process": {
     needs: "virtual time",
     stops: isBad,
-    cause: /crash|lapse|mail.*dead|dead.*mail/,
+    cause: DEAD,
+    findings: ["W005"],
     async play({ production, world, place, until, endure }) {
       const { outbox } = production.web;
       world.hasBug = true;
@@ -100,7 +127,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "rollback": {
     stops: ({ order }) => order.customer === "early adopter",
-    cause: /newer|version/,
+    cause: OTHER_RELEASE,
+    findings: ["W009"],
     async play({ production, endure }) {
       const version = production.release.version + 1;
       const withdrawn = await production.start([], { version, reads: version });
@@ -112,7 +140,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "publisher deployed before its consumer": {
     stops: only("billing"),
-    cause: /newer|version/,
+    cause: OTHER_RELEASE,
+    findings: ["W009"],
     async play({ production, endure }) {
       const version = production.release.version + 1;
       await production.deploy({ version, reads: version - 1 });
@@ -122,7 +151,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "orphan": {
     stops: only("mail"),
-    cause: /mail.*(orphan|list)|(orphan|list).*mail/,
+    cause: { log: /no process lists|not list/, check: /^(W001|W011)/ },
+    findings: ["W001", "W011", "R001"],
     async play({ production, isBrief, until, endure }) {
       const { release } = production;
       await production.deploy({ ...release, without: "mail", ...isBrief && { orphanAfter: { minutes: 1 } } });
@@ -140,7 +170,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "task queue without a worker": {
     stops: only("encode"),
-    cause: /encode.*(task|queue)|(task|queue).*encode/,
+    cause: { log: /no task worker/, check: /^W013/ },
+    findings: ["W013"],
     async play({ production, endure }) {
       await production.deploy(production.release, ["relay", "consumer"]);
       await endure(5);
@@ -163,6 +194,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
 
   "added column": {
+    reruns: upTo(POOL_SIZE, isTransactional),
     async play(stage) {
       await rush(stage);
       await stage.until("the rush to end", () => stage.world.work.every(isDone));
@@ -170,10 +202,23 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
       await stage.place(3);
     },
   },
+  "statement that stays stale": {
+    stops: isStale,
+    reruns: upTo(Infinity, isStale),
+    cause: { log: /prepared before its table changed/, check: /stale|prepared/ },
+    async play({ world, place, endure }) {
+      world.hasBug = true;
+      await place(1, { isStale: true });
+      await endure(5);
+      world.hasBug = false;
+    },
+  },
   "locked history": {
+    ...DATABASE_FAULT,
     stops: everything,
     stopsOrders: true,
     cause: LOCKED,
+    findings: ["D007", "D008", "DatabaseUnreachable"],
     async play(stage) {
       const { production, database, endure } = stage;
       await production.start();
@@ -183,9 +228,11 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     },
   },
   "locked inbox": {
+    ...DATABASE_FAULT,
     needs: "a server",
     stops: only("billing"),
     cause: LOCKED,
+    findings: ["D007", "D008"],
     async play({ production, database, endure }) {
       await production.start();
       await using _lock = await database.lock(database.tables.inbox);
@@ -193,10 +240,12 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     },
   },
   "unlisted login refusal": {
+    ...DATABASE_FAULT,
     needs: "a server",
     stops: everything,
     stopsOrders: true,
-    cause: new RegExp(`${REFUSAL}|refused|login|no connection|(cannot|could not|failed to) connect`),
+    cause: { log: /no connection/, check: new RegExp(`${REFUSAL}|no connection`), isShared: true },
+    findings: ["D007", "DatabaseUnreachable"],
     async play(stage) {
       await rush(stage);
       using _refusal = stage.database.server!.refuseLogins();
@@ -204,45 +253,103 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     },
   },
   "revoked privilege": {
+    ...DATABASE_FAULT,
     needs: "a server",
     stops: everything,
     rejectsTasks: true,
-    cause: /privilege|denied|may not update/i,
+    cause: { log: /may not update/, check: /^P001 .*may not update/, isShared: true },
+    findings: ["P001", "D007"],
     async play(stage) {
       await getBusy(stage);
       await using _revoked = await stage.database.server!.revokeUpdates();
       await stage.endure(3);
+      await stage.expectProbe(stage.production.workers[0]!, "/readyz", 503, /may not update/);
+      await stage.expectProbe(stage.production.web, "/readyz", 200, /ready/);
     },
   },
   "database restart": {
+    ...DATABASE_FAULT,
     needs: "a server",
     stops: everything,
     stopsOrders: true,
+    findings: ["D007"],
     async play(stage) {
       await getBusy(stage);
       await using _stopped = await stage.database.server!.stop();
       await takeTime(15_000);
+      await stage.expectProbe(stage.production.web, "/readyz", 503, /database/);
     },
   },
   "relay before its database": {
+    ...DATABASE_FAULT,
     needs: "a server",
     stops: everything,
     stopsOrders: true,
-    cause: UNREACHABLE,
-    async play({ production, database, place, endure }) {
+    cause: { log: /no connection to the database/, check: /no connection to the database/, isShared: true },
+    findings: ["DatabaseUnreachable"],
+    async play({ production, database, place, endure, expectProbe }) {
       await production.deploy(production.release, ["tasks"]);
       await place(3);
       await using _stopped = await database.server!.stop();
-      await production.start();
+      const worker = await production.start();
       await endure(3);
+      await expectProbe(worker, "/readyz", 503, /waiting for the database/);
     },
   },
 
-  "partner outage": outageOf("crm", 60, /crm.*circuit|circuit.*crm/),
-  "broker outage": outageOf("publish", 5, /publish.*unavailable|unavailable.*publish/i),
+  "partner outage": {
+    stops: only("crm"),
+    reruns: upTo(Infinity, only("crm")),
+    cause: { log: /circuit breaker .*is open/, check: /^W008 .*circuit breaker open/ },
+    findings: ["W007", "W008"],
+    play: outageOf("crm", 60),
+  },
+  "partner that quotes a stale statement": {
+    stops: isBad,
+    cause: DEAD,
+    findings: ["W005", "W012"],
+    async play({ production, world, place, endure }) {
+      const error = "The partner answered 500: cached plan must not change result type";
+      world.hasBug = true;
+      for (const fails of ["mail", "books", "encode", "billing"] as const) await place(1, { fails, error });
+      await endure(3);
+      world.hasBug = false;
+      assert.equal((await requeueDead(production.web.outbox)).requeued, 3);
+      assert.equal(await replayMessages(production.web.outbox, { consumers: ["billing"] }), 1);
+    },
+  },
+  "broker outage": { ...BROKER_OUTAGE, play: outageOf("publish", 5) },
+  "consumer that restarts until its broker is up": {
+    ...BROKER_OUTAGE,
+    async play(stage) {
+      const { production, until, endure } = stage;
+      await using _outage = await deployWithoutBroker(stage, { ...production.release, withoutBroker: "restart" });
+      await endure(3);
+      // The warning is absent for the moment that each restart takes.
+      await until("/readyz to name the consumer", async () => {
+        const { body } = await production.workers[0]!.probe("/readyz");
+        return /billing.*broker/i.test(body);
+      });
+    },
+  },
+  "consumer that stays ended": {
+    ...BROKER_OUTAGE,
+    failingProbe: "/livez",
+    async play(stage) {
+      const { production, production: { release }, endure, expectProbe } = stage;
+      {
+        await using _outage = await deployWithoutBroker(stage, { ...release, withoutBroker: "give up" });
+        await endure(3);
+        await expectProbe(production.workers[0]!, "/livez", 503, /billing.*ended/);
+        await expectProbe(production.workers[0]!, "/readyz", 200, /warnings.*billing.*broker/);
+      }
+      await production.deploy(release);
+    },
+  },
   "hung target": {
     stops: only("hooks a"),
-    cause: /hooks.*slot/,
+    cause: { log: /slot/, check: /^W007 .*slot/ },
+    findings: ["W007"],
     async play({ world, place, endure }) {
       world.hung.add("hooks a");
       await place(12);
@@ -252,7 +359,9 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "bad event behind a circuit breaker": {
     stops: isBad,
-    cause: /crm.*dead|dead.*crm/,
+    reruns: upTo(Infinity, isBad),
+    cause: DEAD,
+    findings: ["W005"],
     async play({ production, world, place, endure }) {
       world.hasBug = true;
       await place(1, { fails: "crm" });
@@ -265,7 +374,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "blocked key": {
     stops: ({ handler, order }) => handler === "sync" && order.customer === "abroad",
-    cause: /sync.*block|block.*sync/,
+    cause: { log: /blocks its ordering key/, check: /^W010/ },
+    findings: ["W005", "W010"],
     async play({ production, world, place, endure }) {
       world.hasBug = true;
       await place(1, { customer: "abroad", fails: "sync" });
@@ -277,7 +387,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "dead message": {
     stops: isBad,
-    cause: /billing.*dead|dead.*billing/,
+    cause: DEAD,
+    findings: ["W012"],
     async play({ production, world, place, endure }) {
       world.hasBug = true;
       await place(1, { fails: "billing" });
@@ -288,7 +399,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "forgotten pause": {
     stops: only("mail"),
-    cause: /mail.*pause|pause.*mail/,
+    cause: { log: /is paused/, check: /^W004/ },
+    findings: ["W004"],
     async play({ production, endure }) {
       await pause(production.web.outbox, { receiver: "mail" });
       await production.deploy();

@@ -1,5 +1,5 @@
 /** A libSQL file that follows virtual time. The driver cannot replace a function, so the time is written into the SQL. */
-import { type Client, createClient, type InStatement, type Transaction } from "@libsql/client";
+import { type Client, createClient, type InStatement, LibsqlError, type Transaction } from "@libsql/client";
 import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
 import { CLOCK } from "../../../src/storage/sqlite/statements/fragments/time.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -40,7 +40,9 @@ function linkTo(url: string): Link {
   };
   const storage = libsqlStorage(queuedClient(onVirtualClock(client)));
   const sever = (): void => [...transactions, client].forEach((open) => open.close());
-  return { storage, execute: directSqlIn(storage).execute, sever };
+  // SQLite prepares a statement again by itself, so it cannot be made to send this error.
+  const sendStaleStatement = () => Promise.reject(new LibsqlError("database schema has changed", "SQLITE_SCHEMA"));
+  return { storage, execute: directSqlIn(storage).execute, sendStaleStatement, sever };
 }
 
 function onVirtualClock<T extends Client | Transaction>(target: T): T {

@@ -1,8 +1,8 @@
 import { checkOutbox } from "../../../mod.ts";
 import { realSleep } from "../../../src/util/clock.ts";
 import type { Database } from "./database.ts";
-import { type Release, type Role, SCHEMA, Shop } from "./shop.ts";
-import { type Order, World } from "./world.ts";
+import { type ProbeAnswer, type Release, type Role, SCHEMA, Shop } from "./shop.ts";
+import { type Order, PROBES, World } from "./world.ts";
 
 const ORDER_EVERY_MS = 10_000;
 export const EVERY_ROLE: readonly Role[] = ["relay", "consumer", "tasks"];
@@ -67,12 +67,21 @@ export class Production implements AsyncDisposable {
   async check(): Promise<string[]> {
     const operator = await this.start([]);
     try {
-      return (await checkOutbox(operator.outbox)).map(({ level, id, what }) => `${level} ${id} ${what}`);
+      return (await checkOutbox(operator.outbox)).map(({ id, what }) => `${id} ${what}`);
     } catch (error) {
-      return [`error ${error}`];
+      return [String(error)];
     } finally {
       await operator.stop();
     }
+  }
+
+  /** Asks both probes of every process. Leaves out a process that was stopped or killed meanwhile. */
+  async probe(): Promise<ProbeAnswer[]> {
+    const ask = async (shop: Shop): Promise<ProbeAnswer[]> => {
+      const answers = await Promise.all(PROBES.map((probe) => shop.probe(probe)));
+      return shop.isRunning ? answers : [];
+    };
+    return (await Promise.all([this.web, ...this.workers].filter(({ isRunning }) => isRunning).map(ask))).flat();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -4,7 +4,9 @@ import { VirtualTime } from "../../support/virtual_time.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { BackendName } from "../backends.ts";
 import { Random } from "../random.ts";
-import { Checker, LONG_WAIT_MS } from "./checker.ts";
+import { Checker } from "./checker.ts";
+import { LONG_WAIT_MS } from "./checks/delays.ts";
+import { isSettled } from "./checks/rows.ts";
 import { openMysql, openPostgres, undoneBy } from "./database.ts";
 import { type Incident, INCIDENTS, type Stage } from "./incidents.ts";
 import { openLibsqlFile } from "./libsql_file.ts";
@@ -58,7 +60,7 @@ export async function rehearse(backend: BackendName, options: RehearsalOptions):
       await play(INCIDENTS[name]!, checker, isBrief, random);
       onIncident?.(name, checker);
       figures["deliveries and messages"] += production.world.work.length;
-      figures["long waits"] += checker.longWaits;
+      figures["long waits"] += checker.longWaits.length;
       violations.push(...checker.violations.map((violation) => `${name}: ${violation}`));
       // After a failure, the next incident gets a new shop, so that it is not blamed for the damage.
       if (checker.violations.length === 0 && name !== incidents.at(-1)) return;
@@ -73,12 +75,16 @@ async function play(incident: Incident, checker: Checker, isBrief: boolean, rand
   const closing = new AbortController();
   let isTrading = true;
   void checker.production.trade(closing.signal).then(() => isTrading = false);
+  const recovered = new AbortController();
+  const probing = checker.watchProbes(recovered.signal);
   // Varies where the incident falls between orders, polls and heartbeats.
   await takeTime(5_000 + random.below(5_000));
   await incident.play(stageOf(checker, isBrief)).catch((error) => checker.report("did not finish", String(error)));
   const endedAt = Date.now();
   closing.abort();
-  const hasRecovered = await poll(RECOVERY_LIMIT_MS, async () => !isTrading && await checker.isSettled());
+  const hasRecovered = await poll(RECOVERY_LIMIT_MS, async () => !isTrading && await isSettled(checker.production));
+  recovered.abort();
+  await probing;
   await checker.conclude(endedAt);
   if (!hasRecovered) checker.report("did not recover", isTrading ? "an order hangs" : "work is left");
 }
@@ -96,12 +102,20 @@ function stageOf(checker: Checker, isBrief: boolean): Stage {
       return world.work.filter(({ order }) => orders.some(({ id }) => id === order.id));
     },
     async until(what, condition) {
-      if (!await poll(STEP_LIMIT_MS, () => checker.watch().then(condition))) {
+      if (!await poll(STEP_LIMIT_MS, () => checker.watchWaits().then(condition))) {
         throw new Error(`Gave up waiting for ${what}`);
       }
     },
     async endure(minutes) {
-      await poll(isBrief ? BRIEF_MS : minutes * 60_000, async () => await checker.watch() && isBrief);
+      await poll(isBrief ? BRIEF_MS : minutes * 60_000, async () => {
+        await checker.watchWaits();
+        return isBrief && checker.hasSeenEveryWait;
+      });
+    },
+    async expectProbe(shop, probe, status, body) {
+      const answer = await shop.probe(probe);
+      if (answer.status === status && body.test(answer.body)) return;
+      checker.report(`${probe} did not answer ${status} with ${body}`, `${answer.status} ${answer.body}`);
     },
   };
 }

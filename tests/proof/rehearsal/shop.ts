@@ -15,17 +15,17 @@ import {
   type Receiver,
   receiver,
   runConsumer,
+  type RunConsumerOptions,
   runRelay,
   type Subscription,
   type TaskMessage,
 } from "../../../mod.ts";
+import { createHealthApp, type HealthApp } from "../../../src/http/mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Link } from "./database.ts";
-import { type Call, type Handler, type Order, RECEIVERS, type World } from "./world.ts";
+import { type Call, type Handler, type Order, type Probe, RECEIVERS, type World } from "./world.ts";
 
 export const SCHEMA = ["create table prices (cents integer)", "create table entries (order_id integer, handler text)"];
-/** These write a row to `entries` in the transaction that records their success. */
-export const TRANSACTIONAL: readonly Handler[] = ["books", "billing"];
 
 /** What a deploy can change. */
 export interface Release {
@@ -36,9 +36,19 @@ export interface Release {
   /** A receiver that it no longer lists. */
   readonly without?: Handler;
   readonly orphanAfter?: Duration;
+  /** What it does when `runConsumer` rejects because the broker is down. By default that fails the rehearsal. */
+  readonly withoutBroker?: "restart" | "give up";
 }
 
 export type Role = "relay" | "consumer" | "tasks";
+
+export interface ProbeAnswer {
+  readonly probe: Probe;
+  readonly status: number;
+  readonly body: string;
+}
+
+const RESTART_AFTER_MS = 3_000;
 
 /** The process whose workers run the current code. */
 export const currentShop: AsyncLocalStorage<Shop> = new AsyncLocalStorage();
@@ -61,6 +71,7 @@ export class Shop {
   readonly outbox: Outbox;
   killedAt: number | undefined;
   readonly #Placed: ReturnType<typeof placed>;
+  readonly #health: HealthApp;
   readonly #stopping = new AbortController();
   readonly #death = Promise.withResolvers<never>();
   /** The workers and requests that a graceful stop waits for. */
@@ -79,6 +90,8 @@ export class Shop {
       tasks: { enqueue: (task) => Promise.resolve(world.tasks.push(task)) },
       settings: orphanAfter ? { orphanAfter } : {},
     });
+    // A machine that runs several shops and their servers can exceed the default timeout.
+    this.#health = createHealthApp(this.outbox, { timeout: { seconds: 10 } });
     this.#running = roles.map((role) =>
       currentShop.run(this, () => this.#work(role)).catch((error) => {
         if (this.killedAt === undefined) world.failures.push({ of: "worker", error });
@@ -96,6 +109,15 @@ export class Shop {
     await request;
     const listed = RECEIVERS.filter((handler) => handler !== this.release.without);
     for (const order of orders) for (const handler of listed) this.world.owe(order, handler);
+  }
+
+  async probe(probe: Probe): Promise<ProbeAnswer> {
+    const response = await currentShop.run(this, () => this.#health.request(probe));
+    return { probe, status: response.status, body: await response.text() };
+  }
+
+  get isRunning(): boolean {
+    return !this.#stopping.signal.aborted;
   }
 
   async stop(): Promise<void> {
@@ -154,19 +176,31 @@ export class Shop {
     };
     if (role === "relay") return await runRelay(outbox, options);
     if (role === "tasks") return await world.tasks.serve((task) => this.#runTask(task), signal);
-    const bill = handle(placed(this.release.reads), (order, { client }) => this.#call("billing", [order], client));
+    return await this.#consume(options);
+  }
+
+  async #consume(options: RunConsumerOptions): Promise<void> {
+    const { outbox, world, release: { reads, withoutBroker } } = this;
+    const bill = handle(placed(reads), (order, { client }) => this.#call("billing", [order], client));
     const subscription: Subscription = {
       name: "queue",
       run: (_queues, receive, { onReady, signal }) => {
+        if (world.refusesSubscriptions) return Promise.reject(new BrokerUnavailable("queue", "it is down"));
         onReady();
         return world.messages.serve((sent, redelivered) => this.#whileAlive(receive({ ...sent, redelivered })), signal);
       },
     };
-    return await runConsumer(
-      consumer("billing", { outbox, handlers: { "orders.placed": bill } }),
-      subscription,
-      options,
-    );
+    const billing = consumer("billing", { outbox, handlers: { "orders.placed": bill } });
+    while (true) {
+      try {
+        await runConsumer(billing, subscription, options);
+        return;
+      } catch (error) {
+        if (withoutBroker === undefined || !(error instanceof BrokerUnavailable)) throw error;
+        if (withoutBroker === "give up" || !this.isRunning) return;
+        await takeTime(RESTART_AFTER_MS);
+      }
+    }
   }
 
   async #runTask(task: TaskMessage): Promise<void> {
@@ -191,10 +225,13 @@ export class Shop {
     } catch (error) {
       call.state = "threw";
       throw error;
+    } finally {
+      call.endedAt = Date.now();
     }
   }
 
-  async #act(handler: Handler, { id, takesMs, fails, crashes }: Order, client: unknown): Promise<void> {
+  async #act(handler: Handler, order: Order, client: unknown): Promise<void> {
+    const { id, takesMs, fails, error = "no such country", crashes, isStale } = order;
     const { world, link } = this;
     if (client) {
       await link.execute(client, "select * from prices");
@@ -203,7 +240,8 @@ export class Shop {
     await takeTime(takesMs?.[handler] ?? 10);
     while (world.hung.has(handler)) await takeTime(1_000);
     if (world.hasBug && crashes === handler) this.kill();
-    if (world.hasBug && fails === handler) throw new RangeError("no such country");
+    if (world.hasBug && fails === handler) throw new Error(error);
+    if (world.hasBug && isStale && client) await link.sendStaleStatement(client);
     if (!world.down.has(handler)) return;
     if (handler === "publish") throw new BrokerUnavailable("queue", "it is down");
     throw Object.assign(new Error("the partner answered 503"), { name: "PartnerDown" });

@@ -6,6 +6,11 @@ import { Queue } from "./queue.ts";
 export const RECEIVERS = ["mail", "books", "report", "sync", "hooks a", "hooks b", "publish", "encode", "crm"] as const;
 /** `billing` is the consumer. */
 export type Handler = typeof RECEIVERS[number] | "billing";
+/** These write a row to `entries` in the transaction that records their success. */
+export const TRANSACTIONAL: readonly Handler[] = ["books", "billing"];
+
+export const PROBES = ["/livez", "/readyz"] as const;
+export type Probe = typeof PROBES[number];
 
 export type Order = {
   readonly id: number;
@@ -15,12 +20,17 @@ export type Order = {
   readonly takesMs?: Partial<Record<Handler, number>>;
   /** The handler that throws for this order while `hasBug` is set. */
   readonly fails?: Handler;
+  /** The message of that error. */
+  readonly error?: string;
   /** The handler that kills its process for this order while `hasBug` is set. */
   readonly crashes?: Handler;
+  /** Whether its transactions meet a stale statement on every call while `hasBug` is set. */
+  readonly isStale?: boolean;
 };
 
 export interface Call {
   readonly startedAt: number;
+  endedAt?: number;
   readonly process: { readonly killedAt: number | undefined };
   state: "running" | "returned" | "threw";
   /** Whether it ran in a call of `deliverTask` that rejected. */
@@ -44,6 +54,19 @@ export function isBad({ order, handler }: Work): boolean {
   return handler === (order.fails ?? order.crashes);
 }
 
+export function isOrdered({ handler }: Work): boolean {
+  return handler === "sync" || handler === "publish";
+}
+
+/** The name of the receiver or consumer. */
+export function ownerOf({ handler }: Work): string {
+  return handler.split(" ")[0]!;
+}
+
+export function nameOf({ handler, order }: Work): string {
+  return `${handler} of order ${order.id}`;
+}
+
 export class World {
   readonly messages: Queue<OutgoingMessage> = new Queue();
   readonly tasks: Queue<TaskMessage> = new Queue();
@@ -51,6 +74,8 @@ export class World {
   readonly down: Set<Handler> = new Set();
   /** The handlers whose partner does not answer. */
   readonly hung: Set<Handler> = new Set();
+  /** Whether the broker refuses new subscriptions, which ends `runConsumer`. */
+  refusesSubscriptions = false;
   hasBug = false;
   /** When processes were killed. */
   readonly kills: number[] = [];

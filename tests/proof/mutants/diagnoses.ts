@@ -1,0 +1,25 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const TEST = "tests/proof/rehearsal.test.ts";
+
+/** A missing diagnosis and a false one, which the rehearsal must notice. */
+export const diagnosisMutants: readonly Mutant[] = [
+  ...mutantsOf("src/delivery/executor/decode.ts", TEST, [
+    [
+      "a relay warns of deliveries that need another release",
+      "log.warn(`deliveries of receiver {receiver} are waiting",
+      "log.debug(`deliveries of receiver {receiver} are waiting",
+      "after a rollback",
+    ],
+  ]),
+  ...mutantsOf("src/operations/checks/check.ts", TEST, [
+    [
+      "check reports no lock or outage of a healthy database",
+      "...receiverFindings(inspection, core),",
+      `...receiverFindings(inspection, core),
+      { id: "D007", level: "warning", what: "a relay is waiting for the database: DatabaseUnreachable", hint: "" },
+      { id: "D008", level: "info", what: "the table deliveries is locked by another session", hint: "" },`,
+      "after a rollback",
+    ],
+  ]),
+];
