@@ -1,7 +1,7 @@
 /** Decides when to apply the rules of `checks/` to an incident, and collects their violations. */
 import { realSleep } from "../../../src/util/clock.ts";
 import { findExtraCalls, findWrongOrder } from "./checks/calls.ts";
-import { findDelays, hasWaitedLong, PROMPT_MS } from "./checks/delays.ts";
+import { findDelays, longWaiting, PROMPT_MS } from "./checks/delays.ts";
 import { findFalseFindings, findFalseWarnings, findUnexplainedWaits } from "./checks/diagnoses.ts";
 import { findWrongCommits, findWrongOutcomes } from "./checks/rows.ts";
 import { takeTime } from "../../support/wait_for.ts";
@@ -52,7 +52,7 @@ export class Checker {
 
   /** Looks for the cause of each long wait. Call this while the incident lasts. */
   async watchWaits(): Promise<void> {
-    const waiting = [...new Set(this.production.world.work.filter(hasWaitedLong).map(ownerOf))];
+    const waiting = [...new Set(longWaiting(this.production.world).map(ownerOf))];
     if (waiting.every((owner) => Date.now() - (this.#askedAt.get(owner) ?? -Infinity) < ASK_AGAIN_MS)) return;
     for (const owner of waiting) this.#askedAt.set(owner, Date.now());
     // The log goes first, because `check` writes to it too.

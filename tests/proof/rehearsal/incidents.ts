@@ -179,6 +179,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     },
   },
   "nested transactions": {
+    // The web process cannot fire while its pool is deadlocked.
+    failingProbe: "/readyz",
     async play({ production, until }) {
       const { web } = production;
       const read = () => web.outbox.transaction(({ client }) => web.link.execute(client, "select 1"));
@@ -258,7 +260,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     stops: everything,
     rejectsTasks: true,
     cause: { log: /may not update/, check: /^P001 .*may not update/, isShared: true },
-    findings: ["P001", "D007"],
+    // A task that was already enqueued stays in its queue, because taking it is an update too.
+    findings: ["P001", "D007", "W013"],
     async play(stage) {
       await getBusy(stage);
       await using _revoked = await stage.database.server!.revokeUpdates();
@@ -328,7 +331,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
       // The warning is absent for the moment that each restart takes.
       await until("/readyz to name the consumer", async () => {
         const { body } = await production.workers[0]!.probe("/readyz");
-        return /billing.*broker/i.test(body);
+        return /warnings.*billing.*broker/.test(body);
       });
     },
   },

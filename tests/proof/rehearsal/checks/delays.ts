@@ -12,10 +12,7 @@ export function* findDelays({ work: all, kills }: World, { stops }: Truth, repai
   for (const work of all) {
     const startedAt = work.calls.find(({ state }) => state === "returned")?.startedAt ?? Date.now();
     const isStopped = stops?.(work);
-    // A killed relay may have held this delivery, or an earlier one of its key, without having started it.
-    const lapses = kills.filter((at) => at < startedAt && (isOrdered(work) || at >= work.dueAt)).map((at) =>
-      at + LEASE_MS
-    );
+    const lapses = lapsesOf(work, kills.filter((at) => at < startedAt));
     const freeAt = Math.max(work.dueAt, ...lapses, isStopped ? repairedAt : 0);
     if (startedAt - freeAt <= PROMPT_MS) continue;
     const example = `${nameOf(work)}, for ${Math.round((startedAt - freeAt) / 1000)} s`;
@@ -23,13 +20,17 @@ export function* findDelays({ work: all, kills }: World, { stops }: Truth, repai
   }
 }
 
-export function hasWaitedLong(work: Work): boolean {
-  return work.calls.every(({ state }) => state === "threw") && Date.now() - claimableAt(work) > LONG_WAIT_MS;
+/** Work does not wait while a killed process has its lease, or between retries that are its own fault. */
+export function longWaiting({ work: all, kills }: World): Work[] {
+  return all.filter((work) => {
+    const { dueAt, calls } = work;
+    if (calls.some(({ state }) => state !== "threw")) return false;
+    const retries = isBad(work) ? calls.map(({ startedAt }) => startedAt) : [];
+    return Date.now() - Math.max(dueAt, ...retries, ...lapsesOf(work, kills)) > LONG_WAIT_MS;
+  });
 }
 
-/** Work is not due while a killed process has its lease, or between retries that are its own fault. */
-function claimableAt(work: Work): number {
-  const { dueAt, calls } = work;
-  const retries = isBad(work) ? calls.map(({ startedAt }) => startedAt) : [];
-  return Math.max(dueAt, ...retries, ...calls.map(({ process }) => (process.killedAt ?? -Infinity) + LEASE_MS));
+/** A killed relay may have held this delivery, or an earlier one of its key, without having started it. */
+function lapsesOf(work: Work, kills: readonly number[]): number[] {
+  return kills.filter((at) => isOrdered(work) || at >= work.dueAt).map((at) => at + LEASE_MS);
 }
