@@ -151,7 +151,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   },
   "orphan": {
     stops: only("mail"),
-    cause: { log: /no process lists|not list/, check: /^(W001|W011)/ },
+    cause: { log: /no (running )?process lists it/, check: /^(W001|W011)/ },
     findings: ["W001", "W011", "R001"],
     async play({ production, isBrief, until, endure }) {
       const { release } = production;
