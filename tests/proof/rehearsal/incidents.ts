@@ -247,7 +247,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     stops: everything,
     stopsOrders: true,
     cause: { log: /no connection/, check: new RegExp(`${REFUSAL}|no connection`), isShared: true },
-    findings: ["D007", "DatabaseUnreachable"],
+    // `check` cannot log in either, and passes on the driver's error.
+    findings: ["D007", "DatabaseUnreachable", "PostgresError", "Error"],
     async play(stage) {
       await rush(stage);
       using _refusal = stage.database.server!.refuseLogins();
