@@ -207,7 +207,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   "statement that stays stale": {
     stops: isStale,
     reruns: upTo(Infinity, isStale),
-    cause: { log: /prepared before its table changed/, check: /stale|prepared/ },
+    cause: { log: /prepared before its table changed/, check: /^W014/ },
+    findings: ["W014"],
     async play({ world, place, endure }) {
       world.hasBug = true;
       await place(1, { isStale: true });
