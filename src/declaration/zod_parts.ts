@@ -17,6 +17,8 @@ export interface ZodPart extends Members {
 export interface Caller {
   readonly part: ZodPart;
   readonly children: Caller[];
+  /** False if the only callbacks would be in parts that are built on demand. */
+  hasKnownCallback: boolean;
   /** The children of a lazy schema or of a shape with getters. Builds them, so a value must have reached the part. */
   readonly lateChildren: (() => Caller[]) | undefined;
 }
@@ -26,16 +28,16 @@ export interface Caller {
  * applications define. Zod 3's default and fallback are missing because it turns their errors into rejections.
  */
 const PLAIN_KINDS: ReadonlySet<unknown> = new Set(
-  `any array bigint boolean catch date default enum file intersection literal map nan never nonoptional null nullable
-  number object optional pipe prefault readonly record set string success symbol template_literal tuple undefined union
-  unknown void
+  `any array bigint boolean catch date default enum file intersection lazy literal map nan never nonoptional null
+  nullable number object optional pipe prefault readonly record set string success symbol template_literal tuple
+  undefined union unknown void
 
   bigint_format describe greater_than length_equals less_than max_length max_size meta mime_type min_length min_size
   multiple_of number_format overwrite property size_equals string_format
 
-  ZodAny ZodArray ZodBigInt ZodBoolean ZodBranded ZodDate ZodDiscriminatedUnion ZodEnum ZodIntersection ZodLiteral
-  ZodMap ZodNaN ZodNativeEnum ZodNever ZodNull ZodNullable ZodNumber ZodObject ZodOptional ZodPipeline ZodReadonly
-  ZodRecord ZodSet ZodString ZodSymbol ZodTuple ZodUndefined ZodUnion ZodUnknown ZodVoid`.split(/\s+/),
+  ZodAny ZodArray ZodBigInt ZodBoolean ZodBranded ZodDate ZodDiscriminatedUnion ZodEnum ZodIntersection ZodLazy
+  ZodLiteral ZodMap ZodNaN ZodNativeEnum ZodNever ZodNull ZodNullable ZodNumber ZodObject ZodOptional ZodPipeline
+  ZodReadonly ZodRecord ZodSet ZodString ZodSymbol ZodTuple ZodUndefined ZodUnion ZodUnknown ZodVoid`.split(/\s+/),
 );
 
 const callers = new WeakMap<ZodPart, Caller | null>();
@@ -48,14 +50,15 @@ export function callerOf(part: unknown): Caller | null {
 
   const definition = part._zod?.def ?? part._def!;
   const fields = builtFieldsOf(definition);
-  const isLate = fields === undefined || definition.type === "lazy";
+  const isLate = fields === undefined || definition.type === "lazy" || definition.typeName === "ZodLazy";
   let built: Caller[] | undefined;
   const build = (): Caller[] => built ??= callersAmong([part._zod?.innerType, ...Object.values(shapeOf(definition))]);
-  const caller: Caller = { part, children: [], lateChildren: isLate ? build : undefined };
+  const caller: Caller = { part, children: [], hasKnownCallback: false, lateChildren: isLate ? build : undefined };
   // Recorded before the children are read, because a recursive schema leads back here.
   callers.set(part, caller);
   caller.children.push(...callersAmong([...dataValuesOf(definition).flat(), ...fields ?? []]));
-  if (isLate || caller.children.length > 0 || !isPlain(part)) return caller;
+  caller.hasKnownCallback = !isPlain(part) || caller.children.some((child) => child.hasKnownCallback);
+  if (isLate || caller.children.length > 0 || caller.hasKnownCallback) return caller;
   callers.set(part, null);
   return null;
 }

@@ -5,8 +5,8 @@
  * `safeParseAsync` avoids only the former. So the parts that lead to a callback are patched to mark the promises that
  * they return as handled, which changes no result and no error.
  *
- * The schema belongs to the application, so the patches are removed before the validation returns. They stay only if a
- * part returned a promise, because nothing tells when the work that Zod dropped has ended.
+ * A lazy schema shows its callbacks only once a value reaches it, so it is patched for the validation, and restored if
+ * none appears. Other patches stay, because adding them each time would cost far more than validating does.
  *
  * @module
  */
@@ -46,6 +46,7 @@ class Guard {
     if (caller === null || this.#state === "removed") return;
     const { part, children, lateChildren } = caller;
     const { _zod, _def } = part;
+    if (caller.hasKnownCallback) this.#state = "permanent";
     if (_zod ? patchOf(_zod, "run") : patchOf(part, "_parse")) return;
     if (_zod) {
       this.#observe(_zod, "run", this.#markHandled, lateChildren);
@@ -61,7 +62,7 @@ class Guard {
     for (const child of children) this.cover(child);
   }
 
-  /** Restores the schema, unless it has returned a promise. */
+  /** Restores the schema, unless it has shown a callback or returned a promise. */
   end(): void {
     const patches = this.#temporary.splice(0);
     if (this.#state === "permanent") return;

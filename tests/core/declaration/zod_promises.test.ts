@@ -46,10 +46,12 @@ for (const [name, zod] of Object.entries(VERSIONS)) {
       assertUnchanged(comment, { id: "a", replies: [leaf], parent: leaf }, [id, replies]);
     });
 
-    it("is unchanged if its callbacks are synchronous", () => {
-      const id = refined(() => true);
-      const ids = zod.array(id);
-      assertUnchanged(zod.object({ id, ids }), { id: "a", ids: ["b"] }, [id, ids]);
+    it("is patched only by its first validation if it has a callback", () => {
+      const during: unknown[][] = [];
+      const id: z.ZodType = refined(() => during.push(methodsOf(id)));
+      validate(id, "a");
+      validate(id, "b");
+      assert.deepEqual(during, [methodsOf(id), methodsOf(id)]);
     });
 
     it("keeps the parts beside an asynchronous callback unchanged", async () => {
@@ -82,9 +84,3 @@ for (const [name, zod] of Object.entries(VERSIONS)) {
     });
   });
 }
-
-it("a synchronous codec, transform and pipe are unchanged", () => {
-  const codec = z.codec(z.string(), z.number(), { decode: Number, encode: String });
-  const double = z.transform((count: number) => count * 2);
-  assertUnchanged(z.pipe(codec, double), "2", [codec, double]);
-});
