@@ -4,9 +4,11 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { it } from "node:test";
 import postgres, { type Sql } from "postgres4";
 import { createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
+import { useTypedParameters, withTypes } from "../../../src/storage/postgres/drivers/postgresjs/typed_parameters.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { turn } from "../../support/wait_for.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const Placed = event<null>("placed");
@@ -93,6 +95,15 @@ for (const [name, wrap] of Object.entries(WRAPPED_DRIVERS)) {
     assert.ok(values.some((value) => String(value).includes("mail")));
   });
 }
+
+it("a wrapped driver whose queries fail at once causes no unhandled rejection", async () => {
+  const unsafe = () => Promise.reject(new Error("refused"));
+  const sql = Object.assign(postgres(url), { unsafe });
+  useTypedParameters(Object.assign(() => sql, postgres), sql as never);
+  await turn();
+  assert.deepEqual(withTypes(sql, ["a"]), ["a"]);
+  await sql.end();
+});
 
 it("a prune deletes events although the table of an optional step is locked", async () => {
   await using place = await freshSchema(url);

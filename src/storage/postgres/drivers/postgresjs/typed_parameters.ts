@@ -28,9 +28,12 @@ export function useTypedParameters(driver: object, sql: AnyClient): void {
  */
 function isUnwrapped(driver: object, sql: AnyClient): boolean {
   if (!Object.hasOwn(driver, "PostgresError") || types.isProxy(driver) || types.isProxy(sql)) return false;
-  // A wrapper may have copied those members. This query is never started.
+  // A wrapper may have copied those members. The driver itself never starts this query, because nothing awaits it.
   const values = [""];
-  return (sql.unsafe("select $1::text", values) as { readonly args?: unknown }).args === values;
+  const query: unknown = sql.unsafe("select $1::text", values);
+  // A wrapper may have started it, so a rejection needs a handler. The query's own `then` would start it.
+  if (types.isPromise(query)) void Promise.prototype.then.call(query, undefined, () => {});
+  return (query as { readonly args?: unknown }).args === values;
 }
 
 /** Passes a client's setting on to a reserved connection. That of a wrapper, which may be frozen, is left alone. */
