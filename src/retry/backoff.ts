@@ -28,9 +28,9 @@ export function backoffMs(backoff: BackoffPolicy, attempt: number, random: numbe
 
 /** A stale statement fails once on each connection, and most drivers' pools have ten. */
 export const PROMPT_RERUNS = 10;
-const FIRST_RERUN_WAIT_MS = 100;
-/** Slower than doubling, because a handler with several stale statements may need dozens of reruns. */
-const RERUN_WAIT_GROWTH = 1.25;
+const FIRST_RERUN_WAIT_MS = 50;
+/** Slow, because a handler with five stale statements may need fifty reruns. Those then wait 22 seconds in all. */
+const RERUN_WAIT_GROWTH = 1.1;
 /** Work must resume within a minute of an outage's end. */
 const MAX_RERUN_WAIT_MS = 30_000;
 

@@ -11,21 +11,27 @@ import { noteStaleDeferral } from "./stale_statements.ts";
 
 /** Only the most recently rerun are remembered, which spares each success a lookup. */
 const MAX_ENTRIES = 10_000;
-
-const createCounts = (): Map<string, number> => new Map();
-
 /**
- * Applies the retry policy to a delivery or message, and counts the rerun if it decides on one.
- *
- * @param owner the delivery's outbox, or the message's consumer
+ * Longer than the longest backoff, and shorter than a minute. Each scheduled pass thus gets prompt reruns again, as it
+ * would in a new process. Otherwise it could refresh only one stale statement.
  */
+const FORGET_AFTER_MS = 50_000;
+
+/** A delivery's outbox, or a message's consumer. */
+interface Owner {
+  readonly clock: Clock;
+}
+
+const createCounts = (): Map<string, { readonly reruns: number; readonly at: number }> => new Map();
+
+/** Applies the retry policy to a delivery or message, and counts the rerun if it decides on one. */
 export function decideWithReruns(
-  owner: { readonly clock: Clock },
+  owner: Owner,
   id: string,
   outcome: Outcome,
   context: RetryContext,
 ): Settlement | null {
-  const reruns = stateOf(owner, createCounts).get(id);
+  const reruns = rerunsOf(owner, id);
   const settlement = decideSettlement(outcome, { ...context, reruns }, Math.random());
   if (isAutomaticRerun(outcome, settlement)) countRerun(owner, id);
   if (outcome.kind === "staleStatement" && settlement?.kind === "deferredUntil") {
@@ -35,12 +41,17 @@ export function decideWithReruns(
 }
 
 /** Counts a rerun, and returns how many came before it. */
-export function countRerun(owner: object, id: string): number {
+export function countRerun(owner: Owner, id: string): number {
   const counts = stateOf(owner, createCounts);
-  const earlier = counts.get(id) ?? 0;
+  const earlier = rerunsOf(owner, id);
   // Deleting the entry first moves it to the end of the map's order.
   counts.delete(id);
-  counts.set(id, earlier + 1);
+  counts.set(id, { reruns: earlier + 1, at: owner.clock.monotonic() });
   if (counts.size > MAX_ENTRIES) counts.delete(counts.keys().next().value!);
   return earlier;
+}
+
+function rerunsOf(owner: Owner, id: string): number {
+  const last = stateOf(owner, createCounts).get(id);
+  return last !== undefined && owner.clock.monotonic() - last.at < FORGET_AFTER_MS ? last.reruns : 0;
 }

@@ -201,8 +201,8 @@ function warnOfWait(
 }
 
 /**
- * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips rows that could not be decoded,
- * because those are not the receiver's failure.
+ * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips rows that could not be decoded, and
+ * stale statements, because those are not the receiver's failure.
  */
 async function callOnFailure(
   { outcome, receiver, delivery, number, timeoutMs }: Attempt,
@@ -210,8 +210,7 @@ async function callOnFailure(
   stored: string,
 ): Promise<void> {
   const onFailure = receiver?.policy.onFailure;
-  if (onFailure === undefined) return;
-  if (outcome?.kind !== "failed" && outcome?.kind !== "staleStatement" && outcome?.kind !== "lapsedTooOften") return;
+  if (onFailure === undefined || (outcome?.kind !== "failed" && outcome?.kind !== "lapsedTooOften")) return;
   const { event, fence, receiverKey, target } = delivery;
   const failure: DeliveryFailure = {
     deliveryId: fence.id,

@@ -48,6 +48,13 @@ const proxied = new Proxy(new RetryAfter({ seconds: 5 }), {
 });
 
 const table: [title: string, outcome: Outcome, about: RetryContext, random: number, expected: Settlement | null][] = [
+  [
+    "a stale statement is rerun at once, even on the last attempt",
+    { kind: "staleStatement", error: "stale" },
+    last,
+    0.5,
+    { kind: "postponed", delayMs: 0 },
+  ],
   ["success", { kind: "succeeded" }, row, 0.5, { kind: "succeeded" }],
   ["success on the last attempt", { kind: "succeeded" }, last, 0.5, { kind: "succeeded" }],
   ["success past its budget", { kind: "succeeded" }, { ...row, attempt: 9 }, 0.5, { kind: "succeeded" }],
@@ -344,6 +351,7 @@ describe("verdict", () => {
       enqueued: true,
       notEnqueued: true,
       databaseOutage: true,
+      staleStatement: true,
       released: true,
       lost: true,
       unrecorded: true,

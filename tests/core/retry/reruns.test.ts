@@ -13,14 +13,15 @@ import { staleStatement } from "../../support/database_errors.ts";
 import { itInVirtualTime } from "../../support/virtual_time.ts";
 import { takeTime } from "../../support/wait_for.ts";
 
+const clock = { ...systemClock, monotonic: () => 0 };
 const backoff = { baseMs: 1, capMs: 3_600_000 };
 const context = { backoff, attempt: 1, owedForMs: 0, giveUpAfterMs: 1000, maxRetryAfterMs: 5 } as RetryContext;
 
-/** The delays that one delivery gets if it has this outcome fifty times. */
+/** The delays that one delivery gets if it has this outcome eighty times. */
 function delaysAfter(outcome: Outcome): number[] {
-  const owner = { clock: systemClock };
+  const owner = { clock };
   const decide = () => decideWithReruns(owner, "1", outcome, context) as { delayMs: number };
-  return Array.from({ length: 50 }, () => decide().delayMs);
+  return Array.from({ length: 80 }, () => Math.round(decide().delayMs));
 }
 
 const CAUSES: Record<string, Outcome> = {
@@ -38,13 +39,13 @@ describe("reruns that use no attempt", () => {
     it(`back off after ten: ${cause}`, () => {
       const delays = delaysAfter(outcome);
       assert.equal(delays.filter((ms) => ms <= 2).length, 10);
-      assert.deepEqual([delays[10], delays[11], delays[49]], [100, 125, 30_000]);
+      assert.deepEqual([delays[10], delays[11], delays[79]], [50, 55, 30_000]);
     });
   }
 
   it("keep the delay that the handler asked for", () => {
     const error = new RetryAfter({ milliseconds: 5 }, { counts: false });
-    assert.deepEqual(delaysAfter({ kind: "failed", error }), Array(50).fill(5));
+    assert.deepEqual(delaysAfter({ kind: "failed", error }), Array(80).fill(5));
   });
 
   it("stay within the backoff's cap", () => {
@@ -52,9 +53,15 @@ describe("reruns that use no attempt", () => {
   });
 
   it("are counted for the 10,000 deliveries that were rerun last", () => {
-    const owner = {};
+    const owner = { clock };
     for (let id = 0; id < 10_000; id++) countRerun(owner, String(id));
     assert.deepEqual(["0", "new", "0", "1"].map((id) => countRerun(owner, id)), [1, 0, 2, 0]);
+  });
+
+  it("are counted anew in a pass a minute later", () => {
+    let now = 0;
+    const owner = { clock: { ...clock, monotonic: () => now } };
+    assert.deepEqual([0, 30_000, 30_000, 59_000].map((ms) => (now += ms, countRerun(owner, "1"))), [0, 1, 2, 0]);
   });
 
   itInVirtualTime("back off while a broker's message cannot be recorded", async () => {

@@ -23,11 +23,11 @@ function casesOf(site: "transaction" | "outside"): Cases {
         if (++calls < 200) throw error;
       }, { site, retry: { backoff: { base: { milliseconds: 1 }, cap: { hours: 1 } } } });
       await receiveMessage(one, message());
-      for (let elapsedMs = 0; elapsedMs < 60_000; elapsedMs += 100) {
+      for (let elapsedMs = 0; elapsedMs < 63_000; elapsedMs += 100) {
         await retryParked(one);
         await takeTime(100);
       }
-      assert.deepEqual([calls, await states(given)], [33, ["parked 0"]]);
+      assert.deepEqual([calls, await states(given)], [61, ["parked 0"]]);
     }),
   ]);
   return {

@@ -5,9 +5,8 @@ import { type Call, isOrdered, nameOf, TRANSACTIONAL, type Work } from "../world
 const MAX_ATTEMPTS = 5;
 /** An outcome is recorded within this time, so a later crash is no reason to run again. */
 const RECORDING_MS = 5_000;
-/** Work that backs off has at most this many calls, and one more for each `BACKED_OFF_MS` since the first. */
-const EARLY_CALLS = 30;
-const BACKED_OFF_MS = 10_000;
+/** Work that backs off keeps within each limit: `calls` at once, and one more for each `everyMs` since the first. */
+const CALL_LIMITS = [{ calls: 20, everyMs: 100 }, { calls: 60, everyMs: 10_000 }];
 const SHOWN_CALLS = 8;
 
 export function* findExtraCalls(all: readonly Work[], truth: Truth): Iterable<Violation> {
@@ -41,7 +40,9 @@ function isLostInCrash({ process: { killedAt }, endedAt = Infinity }: Call): boo
 }
 
 function backsOff(calls: readonly Call[]): boolean {
-  return calls.every(({ startedAt }, index) => index < EARLY_CALLS + (startedAt - calls[0]!.startedAt) / BACKED_OFF_MS);
+  return calls.every(({ startedAt }, index) =>
+    CALL_LIMITS.every((limit) => index < limit.calls + (startedAt - calls[0]!.startedAt) / limit.everyMs)
+  );
 }
 
 /** The times show whether a repeat followed a lapsed lease or a race. */

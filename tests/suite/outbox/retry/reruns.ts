@@ -33,7 +33,7 @@ export const rerunCases: Cases = {
     assert.equal(calls, 2 * PARTNER_ERRORS.length);
   },
 
-  "after ten reruns, a stale statement waits and is reported": async (given) => {
+  "after ten reruns, a stale statement waits and is stored as the error": async (given) => {
     const stale = staleFor(11);
     const reported: string[] = [];
     const outbox = given.outbox([
@@ -41,7 +41,7 @@ export const rerunCases: Cases = {
     ]);
     await given.fire(outbox, order());
     assert.deepEqual(await deliverPending(outbox, { now: later({ minutes: 1 }) }), { failed: 1 });
-    assert.deepEqual([stale.calls, reported, await given.outcomes()], [11, ["failed"], ["ledger failed 0"]]);
+    assert.deepEqual([stale.calls, reported, await given.outcomes()], [11, [], ["ledger failed 0"]]);
     assert.match((await given.row()).lastError!, /cached plan must not change result type/);
     assert.deepEqual(await deliverPending(outbox, { now: later({ minutes: 2 }) }), { succeeded: 1 });
   },
@@ -62,17 +62,17 @@ export const rerunCases: Cases = {
   },
 
   "a relay spaces out the reruns, check names them, and the delivery outlasts them": aboutTime(async (given) => {
-    const stale = staleFor(50);
+    const stale = staleFor(70);
     const outbox = given.outbox([onOrder("ledger", stale.handler, { maxAttempts: 1, giveUpAfter: { seconds: 1 } })]);
     await given.fire(outbox, order());
     await using _relay = await given.relay(outbox);
-    await takeTime(65_000);
+    await takeTime(62_000);
     const findings = async () => (await checkOutbox(outbox)).map(({ id, what }) => `${id} ${what}`);
-    assert.equal(stale.calls, 33);
+    assert.equal(stale.calls, 61);
     assert.deepEqual(await findings(), [
       'W014 receiver "ledger" keeps failing on a statement that was prepared before its table changed',
     ]);
-    await takeTime(660_000);
-    assert.deepEqual([stale.calls, await given.outcomes(), await findings()], [51, ["ledger succeeded 1"], []]);
+    await takeTime(180_000);
+    assert.deepEqual([stale.calls, await given.outcomes(), await findings()], [71, ["ledger succeeded 1"], []]);
   }),
 };
