@@ -16,7 +16,7 @@ import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { deferredForStaleStatements } from "../retry/stale_statements.ts";
 import { VERSION } from "../version.ts";
-import { diagnose, diagnoseTarget, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
+import { diagnose, diagnoseTarget, type Diagnosis, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { SUSPECT_HINT } from "../retry/crash_suspect.ts";
@@ -97,6 +97,11 @@ export class StallMonitor {
     this.#locks = new LockMonitor(core);
     this.#tasks = new TaskMonitor(core, options.receivers);
     this.#cooldown = new Cooldown(core.clock, { ratio: COOLDOWN_RATIO, maxMs: MAX_COOLDOWN_MS });
+  }
+
+  /** Whether the relay's tables were locked when it last looked. */
+  get isLocked(): boolean {
+    return this.#locks.isLocked;
   }
 
   /** Takes a sample if one is due, and describes the relay. */
@@ -245,10 +250,11 @@ export class StallMonitor {
     const { receiverKey } = oldest;
     const found = await (isBusy ? diagnoseTarget : diagnose)(this.#core, this.#pipeline, oldest);
     const now = clock.monotonic();
+    const waitFor = (held: Diagnosis | undefined): ReceiverWait | undefined =>
+      held?.reason && { receiverKey, target: held.target, reason: held.reason, forMs: Math.round(now - watch.since) };
     if (!found || found.reason || await this.#isServedElsewhere(oldest, watch)) {
       watch.unheld = undefined;
-      const forMs = Math.round(now - watch.since);
-      return found?.reason && { receiverKey, target: found.target, reason: found.reason, forMs };
+      return waitFor(found);
     }
     const { target, availableAt, mayBeLocked } = found;
     if (watch.unheld?.availableAt !== availableAt) watch.unheld = { availableAt, since: now };
@@ -257,7 +263,8 @@ export class StallMonitor {
     // A lock lasts at most until the receiver's timeout. Publishers open no transaction.
     const lockedMs = mayBeLocked && !receiver.policy.publishes ? timeoutOf(this.#core, receiver) ?? Infinity : 0;
     const isStalled = forMs >= Math.max(STALLED_AFTER_MS, 3 * settings.pollMs) + lockedMs;
-    return isStalled ? { receiverKey, target, reason: "stalled", forMs } : undefined;
+    // A delivery that has only just come due must not hide why an older one waits.
+    return isStalled ? { receiverKey, target, reason: "stalled", forMs } : waitFor(found.oldest);
   }
 
   /**

@@ -20,6 +20,8 @@ export interface Diagnosis {
   readonly reason: WaitReason | undefined;
   /** Whether a receiver's open transaction may still lock the row, although its lease has lapsed. */
   readonly mayBeLocked: boolean;
+  /** The receiver's oldest delivery, if this one is of another target. */
+  readonly oldest?: Diagnosis;
 }
 
 /** A receiver's oldest waiting delivery. */
@@ -66,7 +68,7 @@ export async function diagnose(
       // Some ordering key is claimable, but its target is unknown, so any held target may explain the wait.
       if (found.reason || other.reason) return found.reason ? found : other;
     } else if (!other.reason && (found.reason || other.availableAt < found.availableAt)) {
-      found = other;
+      found = { ...other, oldest: found.oldest ?? found };
     }
   }
   return found;

@@ -221,6 +221,19 @@ export const stallCases: Cases = {
     assert.match(await relay.check(), /^W006 warning receiver "mail" \(target "starved"\) has waited 40 seconds/);
   },
 
+  "a target's wait is still named while another target's delivery is about to start": async (given) => {
+    let target = "limited";
+    const perTarget = { rateLimit: { max: 1, per: { hours: 1 } } };
+    await using relay = await manualRelay(given, onOrder("mail", nothing, { targets: () => [target], perTarget }));
+    await relay.startOne();
+    await relay.pipeline.scheduler.idle();
+    await relay.beat();
+    target = "new";
+    await given.fire(relay.outbox, Keyed({ orderId: 2 }));
+    await relay.beat(1);
+    assert.match(await relay.check(), /^W007 info .*"limited".*limited by perTarget$/);
+  },
+
   "a target's limit is neither a stall nor a missing relay": async (given) => {
     for (const ordered of [false, true]) {
       await given.database.clear();
