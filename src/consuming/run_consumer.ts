@@ -9,6 +9,7 @@ import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
 import { untilAborted } from "../util/timeout.ts";
+import { describeCause, failureCauseOf } from "../util/failure_policy.ts";
 import { LogThrottle } from "../util/log.ts";
 import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
@@ -67,7 +68,8 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady", "waitF
  * its outcome commits, so the broker keeps it during a database outage.
  *
  * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started. If the broker
- * failed, `/readyz` only warns. After that or a failed start, `/livez` first waits for the health app's `patience`.
+ * failed, `/readyz` only warns. If the broker or the database failed, `/livez` first waits for the health app's
+ * `patience`.
  *
  * @param consumer the result of `consumer()`
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
@@ -139,16 +141,23 @@ async function startAndRun(
   using _connections = bound.policy.isOutside ? null : transactionSlotsOf(bound).addWorker();
 
   const runner = new ConsumerRunner(bound, workerId, clampedConcurrency(bound.storage, concurrency, true), signal);
-  return await runner.run(withFailureTracking(subscription, progress), graceMs, onReady);
+  return await runner.run(withFailureTracking(bound, subscription, progress), graceMs, onReady);
 }
 
 /** Records a subscription's failure as the broker's, unless it only passes on an error from the caller's `onReady`. */
-function withFailureTracking(subscription: Subscription, progress: Progress): Subscription {
+function withFailureTracking(
+  { name, core }: BoundConsumer,
+  subscription: Subscription,
+  progress: Progress,
+): Subscription {
+  // The outage outlasts this worker, so that the readiness probe still warns while the next one tries to connect.
+  const outageKey = `ended consumer ${name}`;
   return {
     name: subscription.name,
     async run(queues, receive, options) {
       let hasOnReadyFailed = false;
       const onReady = (): void => {
+        core?.liveness.brokerOutages.delete(outageKey);
         try {
           return options.onReady();
         } catch (error) {
@@ -160,6 +169,12 @@ function withFailureTracking(subscription: Subscription, progress: Progress): Su
         await subscription.run(queues, receive, { ...options, onReady });
       } catch (error) {
         progress.hasBrokerFailed = !hasOnReadyFailed;
+        if (progress.hasBrokerFailed && !options.signal.aborted) {
+          core?.liveness.brokerOutages.set(outageKey, {
+            name,
+            cause: describeCause(failureCauseOf(error) ?? "unknown"),
+          });
+        }
         throw error;
       }
     },

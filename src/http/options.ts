@@ -10,8 +10,8 @@ export interface CreateHealthAppOptions {
   /** The shutdown signal. `/readyz` returns 503 once it aborts, and also while this process's relays are stopping. */
   readonly signal?: AbortSignal;
   /**
-   * How overdue a relay loop's heartbeat may be, and how long a relay or consumer that could not start or lost its
-   * broker may go without a restart, before `/livez` returns 503. Default 1 minute.
+   * How overdue a relay loop's heartbeat may be, and how long a relay or consumer that could not use its database
+   * or broker may go without a restart, before `/livez` returns 503. Default 1 minute.
    */
   readonly patience?: Duration;
   /** Timeout of the database queries for probes and gauges. Default 2 seconds. */

@@ -16,18 +16,20 @@ export interface ProbeResult<Body = { readonly status: string } & Readonly<Recor
  * Does not query the database, because restarting the process would not fix a database outage.
  *
  * @param patienceMs how late a heartbeat may be, and how long the application has to restart a worker that could
- * not start or lost its broker
+ * not use its database or broker
  */
 export function checkLiveness({ liveness }: Core, patienceMs: number): ProbeResult {
-  const loopProblems = liveness.relays.flatMap(({ loops }) =>
+  const loopProblems = liveness.relays.flatMap(({ loops, isWaitingForLock }) =>
     loops.flatMap(({ name, gaveUp, lateMs }) => {
       if (gaveUp) return [`loop ${name} gave up`];
-      if (lateMs <= patienceMs) return [];
+      if (lateMs <= patienceMs || isWaitingForLock()) return [];
       return [`loop ${name} is ${Math.round(lateMs / 1000)} s late with its heartbeat`];
     })
   );
   const now = liveness.clock.monotonic();
-  const ended = liveness.workers.failures.filter(({ kind, endedAt }) => kind === "crash" || now - endedAt > patienceMs);
+  const ended = liveness.workers.failures.filter(({ mayBeOutage, endedAt }) =>
+    !mayBeOutage || now - endedAt > patienceMs
+  );
   const problems = [...ended.map(({ description }) => description), ...loopProblems];
   const loops = liveness.relays.flatMap((relay) => relay.loops.map(({ name }) => name));
   if (problems.length === 0) return { ok: true, body: { status: "alive", loops } };
@@ -53,21 +55,14 @@ export async function checkReadiness(
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
-  const problem = core.liveness.workers.failures.find(({ kind }) => kind !== "broker")?.description ??
+  const problem = core.liveness.workers.failures.find(({ isBrokerFailure }) => !isBrokerFailure)?.description ??
     findDatabaseOutage(core) ??
     await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
   if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
-  const warnings = findBrokerProblems(core);
-  return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
-}
-
-function findBrokerProblems({ liveness: { brokerOutages, workers } }: Core): string[] {
-  const reconnecting = [...brokerOutages.values()]
+  const warnings = [...core.liveness.brokerOutages.values()]
     .map(({ name, cause }) => `consumer "${name}" cannot receive from its broker: ${cause}`);
-  const ended = workers.failures.filter(({ kind }) => kind === "broker")
-    .map(({ description }) => `${description}, because it cannot receive from its broker`);
-  return [...reconnecting, ...ended];
+  return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
 }
 
 /**

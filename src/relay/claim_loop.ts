@@ -120,6 +120,11 @@ export class ClaimLoop {
     return this.pipeline.outage.error ?? this.pipeline.openingOutage.error ?? this.#claimError;
   }
 
+  /** Whether the database has reported a lock that keeps the relay from working. */
+  get isWaitingForLock(): boolean {
+    return this.monitor.isLocked || this.#core.storage.isFileLocked();
+  }
+
   /** Handles a notification from the database: rows were written, or a pause was changed. */
   onNotified(): void {
     this.pipeline.pauses.onNotified();

@@ -28,8 +28,8 @@ const log = logger(["relay"]);
  * Given several outboxes, such as `{ eu, us }`, it runs a relay with these options for each, and adds up their counts.
  * One that cannot start logs why and keeps trying, so that it stops no other.
  *
- * If it rejects, the outbox's health probes fail until other relays are started for its lanes. After a failed start,
- * `/livez` first waits for the health app's `patience`, by default a minute.
+ * If it rejects, the outbox's health probes fail until other relays are started for its lanes. If the database kept
+ * it from starting, `/livez` first waits for the health app's `patience`, by default a minute.
  *
  * @returns attempt counts by resulting status, once the relay has stopped and its claims are settled or released
  * @throws {MigrationsMissing} when the schema is not up to date, unless `waitForDatabase` is set
@@ -130,6 +130,7 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
   const watchdog = liveness.begin("deliver");
   try {
     const loop = new ClaimLoop(core, options, watchdog);
+    liveness.isWaitingForLock = () => loop.isWaitingForLock;
     using pipeline = loop.pipeline;
     await using heartbeat = new Heartbeat(core, options.worker, () => loop.monitor.report(), () => loop.databaseError);
     using _readiness = core.liveness.watch(() => loop.databaseError);

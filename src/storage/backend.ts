@@ -69,6 +69,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   handOver(request: HandOverRequest): Promise<HandedOver>;
   /** Returns the cleanup steps that may have work. The others certainly have none. */
   stepsWithWork(search: CleanupSearch): Promise<readonly CleanupStep[]>;
+  /** Whether a write has just timed out on another connection's lock of the file. Sends nothing. SQLite only. */
+  isFileLocked(): boolean;
   /** Completes events that were fired from SQL, and adds their deliveries. Skips erased events. Postgres only. */
   acceptEvents(
     tx: StorageTransaction,
@@ -186,6 +188,7 @@ const FALLBACKS: Members<Backend> = {
   waits: { owedVersions: answer([]), oldestTask: answer(null), parkedMessages: answer([]) },
   applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
+  isFileLocked: () => false,
   acceptEvents: unsupported("acceptEvents"),
 };
 

@@ -66,6 +66,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
   resetState(core);
   resetState(core.storage);
   core.liveness.workers.forgetFailures();
+  core.liveness.brokerOutages.clear();
 }
 
 /** Work that outlived the reset would write into the next test. It may start more work, hence the loop. */

@@ -65,6 +65,8 @@ export class LoopWatchdog {
 
 /** The watchdogs of one running relay. */
 export class RelayLiveness {
+  /** Whether another session has locked the relay's tables. That makes its loops late, and a restart would not help. */
+  isWaitingForLock: () => boolean = () => false;
   readonly #liveness: Liveness;
   readonly #stop: AbortSignal;
   readonly #loops: LoopWatchdog[] = [];
@@ -96,7 +98,7 @@ export class Liveness {
   readonly clock: Clock;
   /** Whether this process has fired events or run a consumer. If not, a read-only database may be intended. */
   isWriter = false;
-  /** The running consumers that cannot receive from their brokers, by worker. */
+  /** The consumers that cannot receive from their brokers: each running worker, and those that have ended for it. */
   readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
   readonly workers: WorkerRegistry;
   readonly #relays = new Set<RelayLiveness>();

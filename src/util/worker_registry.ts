@@ -17,8 +17,10 @@ export interface RegisteredWorker {
 /** A worker that ended with an error. */
 export interface WorkerFailure {
   readonly description: string;
-  /** Whether it could not start, its broker failed, or it crashed while running. An outage can cause the first two. */
-  readonly kind: "start" | "broker" | "crash";
+  readonly hadStarted: boolean;
+  readonly isBrokerFailure: boolean;
+  /** Whether an outage may explain it, so that the application gets time for a restart. */
+  readonly mayBeOutage: boolean;
   /** In monotonic time. */
   readonly endedAt: number;
 }
@@ -50,9 +52,15 @@ export class WorkerRegistry {
 
   /** Keeps only the error's class, cause and code, because its message may hold a password. */
   recordFailure(worker: RegisteredWorker, error: unknown): void {
+    const hadStarted = worker.hasStarted();
+    const isBrokerFailure = worker.hasBrokerFailed?.() ?? false;
+    const isInvalidOption = error instanceof TypeError || error instanceof RangeError;
     const failure: WorkerFailure = {
       description: `${worker.name} ended with ${errorType(error)}`,
-      kind: worker.hasBrokerFailed?.() ? "broker" : worker.hasStarted() ? "crash" : "start",
+      hadStarted,
+      isBrokerFailure,
+      // A worker that has started waits out its database's outages.
+      mayBeOutage: isBrokerFailure || (!hadStarted && !isInvalidOption),
       endedAt: this.#clock.monotonic(),
     };
     for (const duty of worker.duties) this.#failuresByDuty.set(duty, failure);
@@ -71,7 +79,7 @@ export class WorkerRegistry {
   /** The workers that need replacing. A failed start costs nothing while an earlier worker does its work. */
   get failures(): WorkerFailure[] {
     const served = new Set([...this.#running].flatMap(({ duties }) => duties));
-    const unreplaced = [...this.#failuresByDuty].filter(([duty, { kind }]) => kind !== "start" || !served.has(duty));
+    const unreplaced = [...this.#failuresByDuty].filter(([duty, { hadStarted }]) => hadStarted || !served.has(duty));
     return [...new Set(unreplaced.map(([, failure]) => failure))];
   }
 }

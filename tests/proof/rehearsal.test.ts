@@ -27,6 +27,10 @@ describe("a shop on a libSQL file", () => {
     assert.deepEqual(await play("rollback"), ["billing", "books", "crm", "encode", "hooks", "mail", "report", "sync"]);
   });
 
+  it("stays live while another process locks the file", async () => {
+    assert.notDeepEqual(await play("locked history"), []);
+  });
+
   it("waits out a partner's outage", async () => {
     assert.deepEqual(await play("partner outage"), ["crm"]);
   });

@@ -103,6 +103,10 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     return SqliteTransaction.foreign(open);
   }
 
+  isFileLocked(): boolean {
+    return this.#database.isLocked;
+  }
+
   async yielding<R>(work: () => Promise<R>): Promise<R> {
     return await this.#database.yielding(work);
   }

@@ -327,14 +327,10 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
   "consumer that restarts until its broker is up": {
     ...BROKER_OUTAGE,
     async play(stage) {
-      const { production, until, endure } = stage;
+      const { production, expectProbe, endure } = stage;
       await using _outage = await deployWithoutBroker(stage, { ...production.release, withoutBroker: "restart" });
       await endure(3);
-      // The warning is absent for the moment that each restart takes.
-      await until("/readyz to name the consumer", async () => {
-        const { body } = await production.workers[0]!.probe("/readyz");
-        return /warnings.*billing.*broker/.test(body);
-      });
+      await expectProbe(production.workers[0]!, "/readyz", 200, /warnings.*billing.*broker/);
     },
   },
   "consumer that stays ended": {

@@ -1,6 +1,7 @@
 import { setImmediate } from "node:timers";
 import { MigrationsMissing } from "../../../errors.ts";
 import { realTimers } from "../../../util/clock.ts";
+import { failureCauseOf } from "../../../util/failure_policy.ts";
 import { logger } from "../../../util/log.ts";
 import { yieldIfDue } from "../../../util/event_loop.ts";
 import { completesWithin, withTimeout } from "../../../util/timeout.ts";
@@ -30,7 +31,7 @@ import { applyMissing, createMigrations, migrationsFor } from "../migrations/mig
 import { type Names, namesOf } from "../identifiers.ts";
 import { DatabaseOpener, type OpenedDatabase } from "./database_opener.ts";
 import { sleepDespiteFakeTimers } from "./lock_rests.ts";
-import { retryWhileBusy } from "./retry.ts";
+import { LOCK_TIMEOUT_MS, retryWhileBusy } from "./retry.ts";
 import type { Leave } from "./write_queue.ts";
 import { type Statements, statementsFor } from "../statements/statements.ts";
 import type { SqliteTransaction } from "../transaction.ts";
@@ -113,6 +114,11 @@ export class Database<Tx> {
   /** The database's name in messages. */
   get address(): string {
     return this.#errors.address;
+  }
+
+  /** Whether a write has just timed out on the lock. While the lock lasts, queued writers do so one after another. */
+  get isLocked(): boolean {
+    return realTimers.now() - (this.#opened?.shared.lockTimedOutAt ?? -Infinity) < 2 * LOCK_TIMEOUT_MS;
   }
 
   /** Determines whether the database is in memory, a file or remote. Writes nothing. */
@@ -201,7 +207,7 @@ export class Database<Tx> {
         return results;
       }
     } catch (error) {
-      this.#failWaitersOnTimeout(opened, error);
+      this.#onWriteFailed(opened, error);
       throw this.#errors.translateError("write to", error, mayHaveApplied);
     } finally {
       leave();
@@ -275,7 +281,7 @@ export class Database<Tx> {
         },
       };
     } catch (error) {
-      this.#failWaitersOnTimeout(opened, error);
+      this.#onWriteFailed(opened, error);
       leave();
       throw this.#errors.translateError("write to", error);
     }
@@ -296,14 +302,15 @@ export class Database<Tx> {
       // Without WAL, a reader can make COMMIT busy. The transaction stays open, so COMMIT is retried.
       await retryWhileBusy(attempt, this.#errors.timeoutError("write to"));
     } catch (error) {
-      this.#failWaitersOnTimeout(opened, error);
+      this.#onWriteFailed(opened, error);
       throw this.#errors.translateError("write to", error, isCommitSent ? leavesCommitUnknown : undefined);
     }
     leave();
   }
 
-  /** After a server timeout, fails the queued writers too; each would otherwise wait for a full timeout in turn. */
-  #failWaitersOnTimeout({ shared }: OpenedDatabase<Tx>, error: unknown): void {
+  #onWriteFailed({ shared }: OpenedDatabase<Tx>, error: unknown): void {
+    if (failureCauseOf(error) === "locked") shared.lockTimedOutAt = realTimers.now();
+    // After a server timeout, each queued writer would otherwise wait for a full timeout in turn.
     if (error instanceof NoAnswer) shared.queue.rejectWaiters(() => this.#errors.translateError("write to", error));
   }
 

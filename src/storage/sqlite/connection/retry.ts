@@ -2,7 +2,7 @@ import { realSleep, realTimers } from "../../../util/clock.ts";
 import { isBusy } from "../drivers/errors.ts";
 
 /** The total time to wait for a lock. */
-const LOCK_TIMEOUT_MS = 10_000;
+export const LOCK_TIMEOUT_MS = 10_000;
 
 const FIRST_WAIT_MS = 1;
 /** With its jitter, this must stay below the shortest rest of `LockRests`. */

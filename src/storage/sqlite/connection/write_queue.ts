@@ -118,6 +118,8 @@ export interface SharedState {
   readonly queue: WriteQueue;
   /** Called by `Storage.wake`, to tell this process's relays that there may be new deliveries. */
   readonly listeners: Set<() => void>;
+  /** When a writer last gave up waiting for another connection's lock, by `realTimers`. */
+  lockTimedOutAt?: number;
 }
 
 const byFile = new Map<string, { readonly shared: SharedState; users: number }>();

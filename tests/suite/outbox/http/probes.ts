@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createHealthApp } from "../../../../src/http/mod.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
 import type { MissingRight } from "../../../../src/storage/operations.ts";
@@ -68,6 +68,21 @@ export const probeCases: Cases = {
     assert.deepEqual(await probe(app, "/livez"), late);
     hangs.resolve();
     await waitFor(async () => (await probe(app, "/livez"))[0] === 200, { what: "the loop to go on" });
+  }),
+
+  "/livez passes a late loop only while the database reports a lock": aboutTime(async (given) => {
+    const hangs = Promise.withResolvers<void>();
+    let isLocked = true;
+    const overrides = { announce: () => hangs.promise, isFileLocked: () => isLocked };
+    const storage = given.changed(overrides);
+    const outbox = given.outbox([onOrder("stock")], { storage });
+    const app = patientHealthApp(outbox);
+    await using _relay = await given.relay(outbox);
+    using _release = { [Symbol.dispose]: hangs.resolve };
+    await takeTime(120_000);
+    assert.equal((await probe(app, "/livez"))[0], 200);
+    isLocked = false;
+    assert.equal((await probe(app, "/livez"))[0], 503);
   }),
 
   "/livez fails when one loop has crashed": async (given) => {

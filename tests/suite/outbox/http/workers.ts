@@ -101,7 +101,7 @@ function casesOf(kind: string, name: string, run: (outbox: Outbox, options: Opti
     [`a ${kind} with an invalid option fails both probes`]: aboutTime(async (given) => {
       const outbox = given.outbox([onOrder("stock")]);
       await assert.rejects(run(outbox, { waitForDatabase: "yes" as never }), /waitForDatabase/);
-      assert.match(String(await laterProbes(outbox)), /^503,503,.* ended with TypeError$/);
+      assert.match(String(await probes(outbox)), /^503,503,.* ended with TypeError$/);
       await run(outbox, briefly());
       assert.deepEqual(await laterProbes(outbox), HEALTHY);
     }),
@@ -174,7 +174,7 @@ export const workerProbeCases: Cases = {
     const outbox = given.outbox([onOrder("stock")]);
     const get = async (path: string) => await (await patientHealthApp(outbox).request(path)).json();
     const ended = 'consumer "billing" ended with Error (no connection)';
-    const warned = { status: "ready", warnings: [`${ended}, because it cannot receive from its broker`] };
+    const warned = { status: "ready", warnings: ['consumer "billing" cannot receive from its broker: no connection'] };
     for (let start = 0; start < 3; start++) {
       await assert.rejects(consume(outbox, {}, "billing", unreachableBroker), /Cannot subscribe/);
       await takeTime(59_000);
@@ -182,7 +182,14 @@ export const workerProbeCases: Cases = {
     }
     await takeTime(2_000);
     assert.deepEqual([await get("/livez"), await get("/readyz")], [{ status: "stalled", problems: [ended] }, warned]);
-    await consume(outbox, briefly());
+    const connecting: Subscription = {
+      name: "slow",
+      async run(...args) {
+        assert.deepEqual([await probes(outbox), await get("/readyz")], [HEALTHY, warned]);
+        await silentBroker.run(...args);
+      },
+    };
+    await consume(outbox, briefly(), "billing", connecting);
     assert.deepEqual([await probes(outbox), await get("/readyz")], [HEALTHY, { status: "ready" }]);
   }),
 
@@ -209,6 +216,6 @@ export const workerProbeCases: Cases = {
     await assert.rejects(runRelay(outbox, { concurrency: 0 }), /Cannot use the option concurrency/);
     assert.deepEqual(await laterProbes(outbox), HEALTHY);
     await first.stop();
-    assert.deepEqual(await laterProbes(outbox), [503, 503, "a relay ended with RangeError"]);
+    assert.deepEqual(await probes(outbox), [503, 503, "a relay ended with RangeError"]);
   }),
 };
