@@ -57,7 +57,7 @@ export class Checker {
     for (const owner of waiting) this.#askedAt.set(owner, Date.now());
     // The log goes first, because `check` writes to it too.
     this.#reportAll(findUnexplainedWaits("log", this.log, waiting, this.truth));
-    this.#reportAll(findUnexplainedWaits("check", await this.#check(), waiting, this.truth));
+    this.#reportAll(findUnexplainedWaits("check", await this.check(), waiting, this.truth));
   }
 
   /** Probes every process, as an orchestrator does, until the signal aborts. */
@@ -89,7 +89,7 @@ export class Checker {
   async #requireAllClear(): Promise<void> {
     const deadline = Date.now() + PROMPT_MS;
     while (true) {
-      const alarms = [...await this.#check(), ...await this.#probe()];
+      const alarms = [...await this.check(), ...await this.#probe()];
       if (alarms.length === 0) return;
       if (Date.now() >= deadline) return this.report("an alarm outlasted the repair", alarms.join(" | "));
       await takeTime(PROBE_EVERY_MS);
@@ -97,7 +97,7 @@ export class Checker {
   }
 
   /** Returns all findings, and reports the false ones. */
-  async #check(): Promise<string[]> {
+  async check(): Promise<string[]> {
     const findings = await this.production.check();
     this.findings.push(...findings);
     this.#reportAll(findFalseFindings(findings, this.production.world.work, this.truth));

@@ -249,7 +249,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     stopsOrders: true,
     cause: { log: /no connection/, check: new RegExp(`${REFUSAL}|no connection`), isShared: true },
     // `check` cannot log in either, and passes on the driver's error.
-    findings: ["D007", "DatabaseUnreachable", "PostgresError", "Error"],
+    findings: ["D007", "DatabaseUnreachable", new RegExp(REFUSAL)],
     async play(stage) {
       await rush(stage);
       using _refusal = stage.database.server!.refuseLogins();

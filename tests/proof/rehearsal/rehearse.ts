@@ -82,6 +82,8 @@ async function play(incident: Incident, checker: Checker, isBrief: boolean, rand
   await incident.play(stageOf(checker, isBrief)).catch((error) => checker.report("did not finish", String(error)));
   const endedAt = Date.now();
   closing.abort();
+  // An incident that causes no long wait would otherwise be checked only after the recovery.
+  if (incident.cause === undefined) await checker.check();
   const hasRecovered = await poll(RECOVERY_LIMIT_MS, async () => !isTrading && await isSettled(checker.production));
   recovered.abort();
   await probing;
@@ -111,6 +113,10 @@ function stageOf(checker: Checker, isBrief: boolean): Stage {
         await checker.watchWaits();
         return isBrief && checker.hasSeenEveryWait;
       });
+      // A brief incident may end before anything has waited for long.
+      if (!isBrief && checker.truth.cause && checker.longWaits.length === 0) {
+        checker.report("nothing waited", "no cause was checked");
+      }
     },
     async expectProbe(shop, probe, status, body) {
       const answer = await shop.probe(probe);

@@ -13,8 +13,8 @@ export interface Truth {
   /** How often the work may run again without using an attempt. Even `Infinity` requires it to back off. */
   readonly reruns?: (work: Work) => number;
   readonly cause?: Cause;
-  /** The ids that `check` may report, and the classes of the errors that it may throw. */
-  readonly findings?: readonly string[];
+  /** The ids that `check` may report, and the classes or patterns of the errors that it may throw. */
+  readonly findings?: readonly (string | RegExp)[];
   /** The probe that may fail until the repair. */
   readonly failingProbe?: Probe;
 }

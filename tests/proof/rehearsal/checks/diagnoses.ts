@@ -28,7 +28,10 @@ export function* findFalseFindings(
   const unaffected = [...new Set(all.map(ownerOf))].filter((owner) => !stopped.has(owner));
   for (const line of findings) {
     const id = line.split(/\W/, 1)[0]!;
-    if (!truth.findings?.includes(id)) yield [`the check falsely reported ${id}`, line];
+    const isAllowed = truth.findings?.some((allowed) =>
+      allowed instanceof RegExp ? allowed.test(line) : allowed === id
+    );
+    if (!isAllowed) yield [`the check falsely reported ${id}`, line];
     else if (unaffected.some((owner) => mentions(line, owner))) yield ["the check blamed unrelated work", line];
   }
 }
