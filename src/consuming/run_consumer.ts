@@ -10,7 +10,7 @@ import { type Duration, optional } from "../util/duration.ts";
 import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { describeCause, failureCauseOf } from "../util/failure_policy.ts";
-import { LogThrottle } from "../util/log.ts";
+import { errorType, LogThrottle } from "../util/log.ts";
 import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
 import { isDatabaseUnreachable, transactionSlotsOf } from "./execute.ts";
@@ -170,10 +170,8 @@ function withFailureTracking(
       } catch (error) {
         progress.hasBrokerFailed = !hasOnReadyFailed;
         if (progress.hasBrokerFailed && !options.signal.aborted) {
-          core?.liveness.brokerOutages.set(outageKey, {
-            name,
-            cause: describeCause(failureCauseOf(error) ?? "unknown"),
-          });
+          const cause = failureCauseOf(error);
+          core?.liveness.brokerOutages.set(outageKey, { name, cause: cause ? describeCause(cause) : errorType(error) });
         }
         throw error;
       }

@@ -6,7 +6,7 @@
  * they return as handled, which changes no result and no error.
  *
  * A lazy schema shows its callbacks only once a value reaches it, so it is patched for the validation, and restored if
- * none appears. Other patches stay, because adding them each time would cost far more than validating does.
+ * the whole schema shows none. Otherwise the patches stay, because adding them costs far more than validating does.
  *
  * @module
  */

@@ -5,10 +5,14 @@ import { errorType, logger } from "../util/log.ts";
 
 const log = logger(["relay"]);
 
+/** Longer than the longest pause between two samples of `StallMonitor`. */
+const RECENT_MS = 90_000;
+
 /** Looks for a lock on a relay's tables when asked, and logs its start and end. */
 export class LockMonitor {
   readonly #core: Core;
   #isLocked = false;
+  #lookedAt = -Infinity;
   #looking: Promise<void> | undefined;
 
   constructor(core: Core) {
@@ -18,6 +22,11 @@ export class LockMonitor {
   /** The result of the latest `refresh` that succeeded. */
   get isLocked(): boolean {
     return this.#isLocked;
+  }
+
+  /** Like `isLocked`, but false once that result is too old to explain anything. */
+  get wasRecentlyLocked(): boolean {
+    return this.#isLocked && this.#core.clock.monotonic() - this.#lookedAt < RECENT_MS;
   }
 
   /** Never rejects. Concurrent calls share one query. */
@@ -31,6 +40,7 @@ export class LockMonitor {
     const locks = (await this.#core.storage.operations.tableLocks())
       .filter(({ table }) => !CONSUMER_TABLES.includes(table));
     const isLocked = locks.length > 0;
+    this.#lookedAt = this.#core.clock.monotonic();
     if (isLocked === this.#isLocked) return;
     this.#isLocked = isLocked;
     if (isLocked) log.warn(`deliveries wait because {what}. ${LOCK_HINT}`, { what: describeLocks(locks) });

@@ -99,9 +99,9 @@ export class StallMonitor {
     this.#cooldown = new Cooldown(core.clock, { ratio: COOLDOWN_RATIO, maxMs: MAX_COOLDOWN_MS });
   }
 
-  /** Whether the relay's tables were locked when it last looked. */
+  /** Whether the relay's tables were found locked a short time ago. */
   get isLocked(): boolean {
-    return this.#locks.isLocked;
+    return this.#locks.wasRecentlyLocked;
   }
 
   /** Takes a sample if one is due, and describes the relay. */

@@ -12,8 +12,8 @@ import { noteStaleDeferral } from "./stale_statements.ts";
 /** Only the most recently rerun are remembered, which spares each success a lookup. */
 const MAX_ENTRIES = 10_000;
 /**
- * Longer than the longest backoff, and shorter than a minute. Each scheduled pass thus gets prompt reruns again, as it
- * would in a new process. Otherwise it could refresh only one stale statement.
+ * Longer than the longest backoff, and shorter than a minute. A pass that runs every minute thus gets prompt reruns
+ * again, as it would in a new process. Otherwise it could refresh only one stale statement.
  */
 const FORGET_AFTER_MS = 50_000;
 

@@ -98,7 +98,7 @@ export class Liveness {
   readonly clock: Clock;
   /** Whether this process has fired events or run a consumer. If not, a read-only database may be intended. */
   isWriter = false;
-  /** The consumers that cannot receive from their brokers: each running worker, and those that have ended for it. */
+  /** The consumers that cannot receive from their brokers: running workers, and consumers whose run failed. */
   readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
   readonly workers: WorkerRegistry;
   readonly #relays = new Set<RelayLiveness>();

@@ -16,6 +16,7 @@ import { coreOf } from "../../../../src/core.ts";
 import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { explainWaiting } from "../../../../src/operations/inspect/waiting.ts";
 import { ClaimLoop } from "../../../../src/relay/claim_loop.ts";
+import { LockMonitor } from "../../../../src/relay/lock_monitor.ts";
 import { resolveRunRelayOptions } from "../../../../src/relay/options.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
@@ -187,6 +188,21 @@ export const stallCases: Cases = {
       relay.clock.advance({ seconds: 20 });
       assert.match(await relay.check(), /^W003 .*$/);
     }
+  },
+
+  "a lock that cannot be confirmed stops counting as recent": async (given) => {
+    const operations = {
+      ...given.storage.operations,
+      tableLocks: () => Promise.resolve([{ table: "events", blocksCheck: false, holder: null }]),
+    };
+    const { outbox, clock } = clocked(given, [], { storage: given.changed({ operations }) });
+    const locks = new LockMonitor(coreOf(outbox, "monitor it"));
+    await locks.refresh();
+    assert.equal(locks.wasRecentlyLocked, true);
+    operations.tableLocks = () => Promise.reject(new Error("down"));
+    clock.advance({ minutes: 2 });
+    await locks.refresh();
+    assert.deepEqual([locks.isLocked, locks.wasRecentlyLocked], [true, false]);
   },
 
   "a pause is no stall": async (given) => {
