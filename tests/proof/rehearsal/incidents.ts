@@ -268,7 +268,8 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
       await getBusy(stage);
       await using _revoked = await stage.database.server!.revokeUpdates();
       await stage.endure(3);
-      await stage.expectProbe(stage.production.workers[0]!, "/readyz", 503, /may not update/);
+      const relay = stage.production.workers.find(({ roles }) => roles.includes("relay"))!;
+      await stage.expectProbe(relay, "/readyz", 503, /may not update/);
       await stage.expectProbe(stage.production.web, "/readyz", 200, /ready/);
     },
   },

@@ -68,6 +68,7 @@ export class Shop {
   readonly world: World;
   readonly link: Link;
   readonly release: Release;
+  readonly roles: readonly Role[];
   readonly outbox: Outbox;
   killedAt: number | undefined;
   readonly #Placed: ReturnType<typeof placed>;
@@ -81,6 +82,7 @@ export class Shop {
     this.world = world;
     this.link = link;
     this.release = release;
+    this.roles = roles;
     const { version, without, orphanAfter } = release;
     this.#Placed = placed(version);
     this.#death.promise.catch(() => {});
