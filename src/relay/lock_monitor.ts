@@ -5,8 +5,8 @@ import { errorType, logger } from "../util/log.ts";
 
 const log = logger(["relay"]);
 
-/** Longer than the longest pause between two samples of `StallMonitor`. */
-const RECENT_MS = 90_000;
+/** Covers the pause between two samples of `StallMonitor`: its cooldown, and a heartbeat that waits for the lock. */
+const RECENT_MS = 150_000;
 
 /** Looks for a lock on a relay's tables when asked, and logs its start and end. */
 export class LockMonitor {

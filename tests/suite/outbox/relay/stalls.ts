@@ -198,9 +198,11 @@ export const stallCases: Cases = {
     const { outbox, clock } = clocked(given, [], { storage: given.changed({ operations }) });
     const locks = new LockMonitor(coreOf(outbox, "monitor it"));
     await locks.refresh();
+    clock.advance({ minutes: 3 });
+    await locks.refresh();
     assert.equal(locks.wasRecentlyLocked, true);
     operations.tableLocks = () => Promise.reject(new Error("down"));
-    clock.advance({ minutes: 2 });
+    clock.advance({ minutes: 3 });
     await locks.refresh();
     assert.deepEqual([locks.isLocked, locks.wasRecentlyLocked], [true, false]);
   },
