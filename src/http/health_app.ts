@@ -33,7 +33,8 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  *
  * The app monitors the relays and consumers of the same outbox. After one ends with an error, `/readyz` returns 503
  * until another is started for the same lanes or consumer; if a broker failed, it only warns. `/livez` returns 503 too,
- * but allows `patience` for a restart if the database or a broker was the cause. The app owns no timer or socket.
+ * but if the database or a broker was the cause, only once the timeout `patience` has passed without a restart. The app
+ * owns no timer or socket.
  *
  * Given several outboxes, such as `{ eu, us }`, it answers for all of them under `outboxes`, or for one with
  * `?outbox=NAME`. `/readyz` then returns 200 while any is ready, since the process still serves that one.

@@ -29,7 +29,7 @@ export interface CreateHealthAppOptions {
 /** Validated options with defaults applied. */
 export interface ResolvedCreateHealthAppOptions {
   readonly signal: AbortSignal | undefined;
-  readonly patienceMs: number;
+  readonly livenessTimeoutMs: number;
   readonly timeoutMs: number;
   readonly maxAgeMs: number;
   readonly token: string | undefined;
@@ -54,7 +54,7 @@ export function resolveCreateHealthAppOptions(
     signal,
     token,
     concurrency,
-    patienceMs: positive(options.patience ?? { minutes: 1 }, "the option patience"),
+    livenessTimeoutMs: positive(options.patience ?? { minutes: 1 }, "the option patience"),
     timeoutMs: positive(options.timeout ?? { seconds: 2 }, "the option timeout"),
     maxAgeMs: positive(options.maxAge ?? { seconds: 5 }, "the option maxAge"),
     deadlineMs: positive(options.deadline ?? { seconds: 25 }, "the option deadline"),

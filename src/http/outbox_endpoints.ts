@@ -28,7 +28,7 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
   const core = coreOf(outbox, "make the health app");
   const { name } = core;
   const resolved = resolveCreateHealthAppOptions(core, options);
-  const { signal, patienceMs, timeoutMs, maxAgeMs, token } = resolved;
+  const { signal, livenessTimeoutMs, timeoutMs, maxAgeMs, token } = resolved;
   const metrics = metricsOf(core);
   const labels: MetricLabels = name === undefined ? {} : { outbox: name };
   const cached = <T>(query: () => Promise<T>, maxAgeMs: number) =>
@@ -44,7 +44,7 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
   if (token !== undefined) deliveryStateOf(core).trackDurations();
   return {
     name,
-    live: () => checkLiveness(core, patienceMs),
+    live: () => checkLiveness(core, livenessTimeoutMs),
     ready: () => checkReadiness(core, queries, signal),
     metrics: async () => ({ labels, all: await metrics.collect(gauges) }),
     deliver: (deadlineMs = resolved.deadlineMs) =>

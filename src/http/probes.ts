@@ -15,20 +15,20 @@ export interface ProbeResult<Body = { readonly status: string } & Readonly<Recor
  * Checks that no worker in this process has crashed or stays ended, and that every relay loop has a recent heartbeat.
  * Does not query the database, because restarting the process would not fix a database outage.
  *
- * @param patienceMs how late a heartbeat may be, and how long the application has to restart a worker that could
- * not use its database or broker
+ * @param livenessTimeoutMs how late a heartbeat may be, and how long the application has to restart a worker that
+ * could not use its database or broker
  */
-export function checkLiveness({ liveness }: Core, patienceMs: number): ProbeResult {
+export function checkLiveness({ liveness }: Core, livenessTimeoutMs: number): ProbeResult {
   const loopProblems = liveness.relays.flatMap(({ loops, isWaitingForLock }) =>
     loops.flatMap(({ name, gaveUp, lateMs }) => {
       if (gaveUp) return [`loop ${name} gave up`];
-      if (lateMs <= patienceMs || isWaitingForLock()) return [];
+      if (lateMs <= livenessTimeoutMs || isWaitingForLock()) return [];
       return [`loop ${name} is ${Math.round(lateMs / 1000)} s late with its heartbeat`];
     })
   );
   const now = liveness.clock.monotonic();
   const ended = liveness.workers.failures.filter(({ mayBeOutage, endedAt }) =>
-    !mayBeOutage || now - endedAt > patienceMs
+    !mayBeOutage || now - endedAt > livenessTimeoutMs
   );
   const problems = [...ended.map(({ description }) => description), ...loopProblems];
   const loops = liveness.relays.flatMap((relay) => relay.loops.map(({ name }) => name));
