@@ -114,11 +114,11 @@ export interface ReceiverOptions<Payload = any> {
   readonly giveUpAfter?: Duration;
   /**
    * Waits out an outage of the service that the handler calls. A failure then uses an attempt only if other deliveries
-   * succeed meanwhile. After five failed calls in a row, a relay suspends the receiver (with `targets`, that target),
-   * and tries one delivery every few seconds until one succeeds.
+   * succeed meanwhile, and never the last attempt while many are failing. After five failed calls in a row, or more if
+   * the service has been flaky, a relay suspends the receiver (with `targets`, that target). It then tries one delivery
+   * every few seconds, usually the newest, until one succeeds.
    *
-   * A success must mean that the service answered. To skip an event, throw `NoLongerNeeded` instead of returning, or
-   * the other deliveries use their attempts during an outage.
+   * To skip an event, throw `NoLongerNeeded` instead of returning, which looks like an answer from the service.
    *
    * Requires `giveUpAfter`, as in `{ circuitBreaker: true, giveUpAfter: { days: 2 } }`. Not with `site: "task"`.
    * `drainOutbox` ignores it. Default false.

@@ -18,7 +18,10 @@ const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "wor
 
 /** Options of {@linkcode deliverPending}. */
 export interface DeliverPendingOptions {
-  /** Makes a single claim of at most this many rows, 0 to 10000. Default: claims until nothing is due. */
+  /**
+   * Makes a single claim of at most this many rows, 0 to 10000. Only rows that a `circuitBreaker` gives back are
+   * replaced. Default: claims until nothing is due.
+   */
   readonly limit?: number;
   /** Rows per claim; cannot be combined with `limit`. Default: the outbox's setting. */
   readonly batchSize?: number;
@@ -136,15 +139,20 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   if (!within) await assignOrderKeys(core);
   if (!stop?.aborted) await pipeline.pauses.reload();
   let emptyClaims = 0;
+  let size = limit;
   while (!stop?.aborted && !completer.hasFailed) {
     const holdsSuspects = pipeline.admission.suspectTurns.isHolding;
-    const { plan, ...due } = await pipeline.claim(limit);
+    const { plan, ...due } = await pipeline.claim(size);
     let claim: ClaimResult = due;
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
     await pipeline.deliver(claim, { signal: stop });
-    if (once) break;
+    if (once) {
+      // An open circuit gives its claimed rows back. They are replaced, or the call could make no probe.
+      size = limit - pipeline.admission.served.reduce((sum, { ended }) => sum + ended, 0);
+      if (!pipeline.admission.windows.hasOpened || size <= 0 || claim.rows.length === 0) break;
+    }
     if (claim.rows.length > 0 || holdsSuspects) emptyClaims = 0;
     // A claim can miss a row that another worker releases at the same moment.
     else if (

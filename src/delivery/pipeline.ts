@@ -140,7 +140,7 @@ export class DeliveryPipeline implements Disposable {
     });
     const { keyCursor, orderingKeys } = shared;
     this.fetcher = new Fetcher(core, { ...options, admission, limiter, pauses, keyCursor, within, now });
-    this.suspensions = new Suspensions(core, admission, shared.ambiguousFailures, onClaimable);
+    this.suspensions = new Suspensions(core, admission, shared, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
     const forRunner = { leases, pauses, limiter, outage, openingOutage, scheduler, state: shared };
     const runner = this.runner = new AttemptRunner(core, resolved, forRunner);

@@ -6,6 +6,7 @@ import { PauseCache } from "./pauses/pause_cache.ts";
 import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
+import { RecentDeliveries } from "./scheduler/recent_deliveries.ts";
 import { WriteProbe } from "./attempt/write_probe.ts";
 import { stateOf } from "../util/resettable_state.ts";
 
@@ -33,6 +34,7 @@ export class DeliveryState {
   readonly orderingKeys: OrderingKeyGuard = new OrderingKeyGuard();
   /** Evidence of whether a failure was an outage or one delivery's fault. */
   readonly ambiguousFailures: AmbiguousFailures = new AmbiguousFailures();
+  readonly recentDeliveries: RecentDeliveries = new RecentDeliveries();
   /** Monotonic time until which eager delivery looks for a backlog of each receiver that has reached a limit. */
   readonly eagerBacklogUntil: Map<string, number> = new Map();
   /** Monotonic time until which eager delivery counts on a relay for each receiver. */

@@ -44,7 +44,7 @@ export class PermanentFailure extends Error {
 
 /**
  * Throw from a durable receiver to retry after a given delay instead of the usual backoff. The attempt counts unless
- * `counts` is false.
+ * `counts` is false, or it is the last one and `circuitBreaker` suspects an outage.
  *
  * In a consumer, it delays only its own message. To stop calling a throttled service, have the consumer fire a local
  * event, and call the service from that event's receiver.

@@ -34,8 +34,8 @@ export interface RetryContext {
   readonly lapses: number;
   /** How often this process has rerun it without using an attempt; see `isAutomaticRerun`. Default 0. */
   readonly reruns?: number | undefined;
-  /** How often it has failed in a way that could be its own fault or an outage, including this time. Default 1. */
-  readonly ambiguousFailures?: number | undefined;
+  /** Set if this failure could be the delivery's own or an outage. */
+  readonly evidence?: Evidence | undefined;
   /** Whether the receiver has `circuitBreaker`, and nothing shows yet that this failure is the delivery's own. */
   readonly mayBeOutage?: boolean;
   readonly backoff: BackoffPolicy;
@@ -151,6 +151,10 @@ function failed(error: unknown, context: RetryContext, random: number): Settleme
   const text = errorText(error, context.who);
   if (isThrown(error, NoLongerNeeded)) return { kind: "cancelled", error: text, counted: true };
   if (isThrown(error, PermanentFailure)) return { kind: "dead", error: text, counted: true };
+  if (context.mayBeOutage) {
+    if (isOverdue(context)) return givenUp(text, context);
+    return { kind: "deferredUntil", delayMs: breakerWaitMs(error, context, random), error: text };
+  }
   const blame = blameForHandlerError(error, context);
   if (blame === "outage") return deferForOutage(text, context, context.backoff.baseMs, random);
   if (blame === "either") return deferForOutage(text, context, ambiguousWaitMs(context), random);
@@ -195,6 +199,11 @@ export function unavailabilityOf(error: unknown, { publishes, mayBeOutage }: Ret
 /** Whether the error has no meaning of its own for the retry policy, so that `circuitBreaker` applies to it. */
 export function isOrdinaryError(error: unknown): boolean {
   return !isControlError(error) && !isConflict(error) && !isThrown(error, BrokerUnavailable);
+}
+
+/** Whether the error is a `RetryAfter` that normally uses an attempt. */
+export function isRequestedRetry(error: unknown): error is RetryAfter {
+  return isThrown(error, RetryAfter) && error.counts;
 }
 
 /** Who the error of a handler counts against. */
@@ -244,15 +253,34 @@ export function resolveAmbiguity(
   // events. So a delivery is blamed only if `giveUpAfter` is set. It must also be a publisher's, because another
   // receiver can succeed without contacting the destination.
   if (context.giveUpAfterMs === undefined || !context.publishes) return error;
-  const { hasAcceptedOthers, isIntermittent } = evidence;
   // An earlier counted attempt shows that the destination was not down throughout `giveUpAfter`.
-  const isOwn = isOverdue(context) ? hasAcceptedOthers || context.attempt > 1 : hasAcceptedOthers && !isIntermittent;
+  const isOwn = isOverdue(context) ? evidence.hasAcceptedOthers || context.attempt > 1 : pointsToDelivery(evidence);
   if (!isOwn) return error;
   // This may still be a partial outage, so it uses up `maxAttempts` only if the publisher set that option itself. The
   // first attempt counts anyway, unless it is the only one: that stores the finding in the row, where the check of
   // `attempt > 1` above sees it after a restart.
   const counts = setsMaxAttempts || (context.attempt === 1 && context.maxAttempts > 1);
   return new NotAccepted(describeCause(unavailabilityOf(error, context)!), error, counts);
+}
+
+/**
+ * Whether an ordinary error or a requested retry under `circuitBreaker` may be an outage, and so uses no attempt.
+ *
+ * @param isDegraded whether many of the destination's newest deliveries are failing
+ */
+export function mayBeOutage(error: unknown, context: RetryContext, evidence: Evidence, isDegraded: boolean): boolean {
+  const isLast = context.attempt >= context.maxAttempts;
+  if (isRequestedRetry(error)) {
+    // Handlers also poll with `RetryAfter`, and rely on `maxAttempts` to stop. The other deliveries then succeed after
+    // failing, as they do after an outage. But in an outage, this one would have been spared before.
+    const wasSpared = evidence.failures > context.attempt;
+    if (!isLast || (evidence.hasAcceptedOthers && evidence.isIntermittent && !wasSpared)) return false;
+  }
+  return !pointsToDelivery(evidence) || (isLast && isDegraded);
+}
+
+function pointsToDelivery({ hasAcceptedOthers, isIntermittent }: Evidence): boolean {
+  return hasAcceptedOthers && !isIntermittent;
 }
 
 // Defers indefinitely unless `giveUpAfter` is set, so that a broker outage loses no events.
@@ -266,10 +294,23 @@ function isOverdue({ owedForMs, giveUpAfterMs = Infinity }: RetryContext): boole
 }
 
 /** Ambiguous failures back off for at most 25 seconds before jitter; counted attempts follow the full backoff. */
-function ambiguousWaitMs({ backoff, attempt, ambiguousFailures = 1, mayBeOutage }: RetryContext): number {
-  const waitMs = Math.min(ceilingMs(backoff, ambiguousFailures), MAX_AMBIGUOUS_WAIT_MS);
-  // `circuitBreaker` promises a prompt recovery, however long the receiver's `backoff.base` is.
-  return mayBeOutage && attempt === 1 ? waitMs : Math.max(ceilingMs(backoff, attempt), waitMs);
+function ambiguousWaitMs({ backoff, attempt, evidence }: RetryContext): number {
+  const waitMs = Math.min(ceilingMs(backoff, evidence?.failures ?? 1), MAX_AMBIGUOUS_WAIT_MS);
+  return Math.max(ceilingMs(backoff, attempt), waitMs);
+}
+
+/** The delay after a failure that `circuitBreaker` does not count. */
+function breakerWaitMs(error: unknown, context: RetryContext, random: number): number {
+  const { backoff, attempt, evidence, owedForMs } = context;
+  const jitter = (1 + random) / 2;
+  // The option promises a prompt recovery, however long the receiver's `backoff.base` is.
+  const promptMs = Math.min(ceilingMs(backoff, evidence?.failures ?? 1), 2 * MAX_AMBIGUOUS_WAIT_MS);
+  // Only the number of other failures keeps such a delivery alive. If they are all bad events, their retries must thin
+  // out, or they would crowd out the good ones.
+  const byAgeMs = evidence && pointsToDelivery(evidence) ? Math.min(owedForMs / 10, backoff.capMs) : 0;
+  const waitMs = Math.max(promptMs, byAgeMs) * jitter;
+  if (isRequestedRetry(error)) return Math.max(waitMs, requestedMs(error, context));
+  return attempt === 1 ? waitMs : Math.max(waitMs, ceilingMs(backoff, attempt) * jitter);
 }
 
 /**

@@ -3,6 +3,7 @@
  * Their rows do not store that number, so each process keeps its own count.
  */
 import type { Settlement } from "../storage/settlement.ts";
+import { setBounded } from "../util/bounded_map.ts";
 import type { Clock } from "../util/clock.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { decideSettlement, isAutomaticRerun, type RetryContext } from "./decide_settlement.ts";
@@ -44,10 +45,7 @@ export function decideWithReruns(
 export function countRerun(owner: Owner, id: string): number {
   const counts = stateOf(owner, createCounts);
   const earlier = rerunsOf(owner, id);
-  // Deleting the entry first moves it to the end of the map's order.
-  counts.delete(id);
-  counts.set(id, { reruns: earlier + 1, at: owner.clock.monotonic() });
-  if (counts.size > MAX_ENTRIES) counts.delete(counts.keys().next().value!);
+  setBounded(counts, id, { reruns: earlier + 1, at: owner.clock.monotonic() }, MAX_ENTRIES);
   return earlier;
 }
 

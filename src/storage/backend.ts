@@ -10,6 +10,7 @@ import type { StorageApplications } from "./applications.ts";
 import type { StorageBacklog } from "./backlog.ts";
 import { type CleanupSearch, type CleanupStep, stepsWithWork } from "./cleanup.ts";
 import type { BackendDeliveryLog } from "./delivery_log.ts";
+import type { StorageDestinations } from "./destinations.ts";
 import type { StorageErasure } from "./erasure.ts";
 import type { ForeignData, OwnNames } from "./foreign_data.ts";
 import { type HandedOver, type HandOverRequest, settleThenClaim, shortcutOf } from "./hand_over.ts";
@@ -61,6 +62,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly heartbeats: StorageHeartbeats;
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
+  readonly destinations: StorageDestinations;
   readonly backlog: StorageBacklog;
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
@@ -184,6 +186,7 @@ const FALLBACKS: Members<Backend> = {
   heartbeats: { write: answer(undefined), remove: answer(undefined), read: answer(null) },
   pauses: {},
   targets: {},
+  destinations: { newestDue: answer([]), countFailing: answer(0) },
   backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
   waits: { owedVersions: answer([]), oldestTask: answer(null), parkedMessages: answer([]) },
   applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },

@@ -1,6 +1,6 @@
 import type { Receiver } from "../../declaration/receiver.ts";
 import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
-import { FailureStreaks } from "./failure_streaks.ts";
+import { CallWindows } from "./call_windows.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
 import { SuspectTurns } from "./suspect_turns.ts";
@@ -72,7 +72,7 @@ export class Admission {
    * on that circuit starts in the meantime.
    */
   readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
-  readonly streaks: FailureStreaks = new FailureStreaks();
+  readonly windows: CallWindows;
   /** Whether a delivery that may have crashed a process is running alone, or waiting to. */
   hasCrashSuspect = false;
   readonly suspectTurns: SuspectTurns;
@@ -90,6 +90,7 @@ export class Admission {
     const sharing = receivers.filter((key) => serial || !inputs.receivers.get(key)?.policy.publishes);
     this.options = options;
     this.inputs = inputs;
+    this.windows = new CallWindows(options.isSinglePass ?? false);
     this.suspectTurns = new SuspectTurns(inputs.now);
     this.slots = new SlotPool(concurrency, reservedSlots, sharing.length);
     this.served = receivers.map((key) => this.stateOf(key));

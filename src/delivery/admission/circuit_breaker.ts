@@ -1,11 +1,12 @@
 import type { Receiver } from "../../declaration/receiver.ts";
+import { setBounded } from "../../util/bounded_map.ts";
 import { blameFor, type FailureCause } from "../../util/failure_policy.ts";
 import { MAX_TARGETS } from "./target_shares.ts";
 
 const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;
-/** A streak of ordinary errors may be a run of bad events, and the good ones behind it wait for a probe of each. */
-const MAX_STREAK_WAIT_MS = 5_000;
+/** A handler's errors may be a run of bad events, and a good one behind them waits for the next probe. */
+const MAX_HANDLER_ERROR_WAIT_MS = 5_000;
 /**
  * Each outage doubles the wait. An ambiguous failure, such as a timeout, may instead be due to one bad event. It takes
  * eight of those to double the wait, so that a series of bad events does not hold up the next good one for long.
@@ -49,8 +50,10 @@ export interface Unavailability {
   readonly cause?: FailureCause | undefined;
   /** Whether the delivery has failed before. */
   readonly isRetry?: boolean;
-  /** Whether it is the latest of a streak of a handler's ordinary errors, which opens a circuit even for a retry. */
-  readonly isStreak?: boolean;
+  /** Whether `CallWindows` has opened the circuit for a handler's errors, in which case a retry opens it too. */
+  readonly isHandlerError?: boolean;
+  /** Whether the next probe may start without a wait. */
+  readonly probesAtOnce?: boolean;
 }
 
 /**
@@ -104,16 +107,21 @@ export class CircuitBreaker {
    *
    * @returns the length in milliseconds, or undefined if no new wait began
    */
-  trip(circuit: string, { receiverKey, cause, isRetry, isStreak }: Unavailability = {}): number | undefined {
+  trip(circuit: string, unavailability: Unavailability = {}): number | undefined {
+    const { receiverKey, cause, isRetry, isHandlerError, probesAtOnce } = unavailability;
     const isAmbiguous = cause !== undefined && blameFor(cause) === "either";
     const isInconclusive = isAmbiguous && isRetry;
-    if (isInconclusive && !isStreak && !this.#suspensions.has(circuit)) return undefined;
+    if (isInconclusive && !isHandlerError && !this.#suspensions.has(circuit)) return undefined;
     const suspension = this.#open(circuit, receiverKey);
     suspension.outage = cause ?? "unknown";
     if (suspension.until > this.#now()) return undefined;
+    if (probesAtOnce) {
+      suspension.until = this.#now();
+      return 0;
+    }
     const ms = outageWaitMs(
       isInconclusive ? 0 : suspension.doublings,
-      isStreak ? MAX_STREAK_WAIT_MS : MAX_OUTAGE_WAIT_MS,
+      isHandlerError ? MAX_HANDLER_ERROR_WAIT_MS : MAX_OUTAGE_WAIT_MS,
     );
     if (!isInconclusive) suspension.doublings += isAmbiguous ? AMBIGUOUS_WEIGHT : 1;
     suspension.until = this.#now() + ms;
@@ -142,6 +150,11 @@ export class CircuitBreaker {
   isSuspended(circuit: string, receiverKey?: string, probes?: readonly Probe[]): boolean {
     if (this.remainingMs(circuit, receiverKey) === 0) return false;
     return probes?.find(({ breaker }) => breaker === this)?.until !== this.#suspensions.get(circuit)!.until;
+  }
+
+  /** Whether any circuit is open or half-open. */
+  get hasSuspensions(): boolean {
+    return this.#suspensions.size > 0;
   }
 
   /** The circuits on which no delivery may start. */
@@ -212,10 +225,8 @@ export class CircuitBreaker {
     // A probe that began before this failure cannot show that it is over, so nothing waits for it.
     suspension.probe = undefined;
     if (receiverKey !== undefined) suspension.requestedBy.add(receiverKey);
-    this.#suspensions.delete(circuit);
-    this.#suspensions.set(circuit, suspension);
     // The circuit that was suspended longest ago is forgotten. At worst, its destination is called early.
-    if (this.#suspensions.size > MAX_TARGETS) this.#suspensions.delete(this.#suspensions.keys().next().value!);
+    setBounded(this.#suspensions, circuit, suspension, MAX_TARGETS);
     return suspension;
   }
 }

@@ -133,7 +133,10 @@ export function mayHoldTargets({ inputs }: Admission, state: ReceiverState): boo
   // A receiver that no longer declares targets may still have old rows for a paused target.
   if (inputs.hasPausedTarget(state.key)) return true;
   if (!state.hasTargets) return false;
-  return state.receiver!.policy.limits?.perTarget !== undefined || (state.targetBreaker?.suspended().length ?? 0) > 0;
+  const { limits, circuitBreaker } = state.receiver!.policy;
+  // An open circuit allows only one probe, even when its wait is over.
+  if (circuitBreaker && state.targetBreaker?.hasSuspensions) return true;
+  return limits?.perTarget !== undefined || (state.targetBreaker?.suspended().length ?? 0) > 0;
 }
 
 /**

@@ -4,7 +4,7 @@ import type { Receiver } from "../../declaration/receiver.ts";
 import { LeaseLost } from "../../errors.ts";
 import type { Ambient, AmbientTransaction } from "../../firing/ambient.ts";
 import type { TxScope } from "../../firing/transaction.ts";
-import type { RetryContext } from "../../retry/decide_settlement.ts";
+import type { Evidence, RetryContext } from "../../retry/decide_settlement.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import type { Masked } from "../../retry/private_values.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
@@ -57,8 +57,8 @@ export class Attempt {
   probes: readonly Probe[] | undefined;
   /** Set while it runs, if its receiver has targets. */
   slot: TargetSlot | undefined;
-  /** How often the delivery has failed in a way that could be its own fault or an outage. */
-  ambiguousFailures: number | undefined;
+  /** Set if it has failed in a way that could be its own fault or an outage. */
+  evidence: Evidence | undefined;
   /** See {@linkcode RetryContext.mayBeOutage}. */
   mayBeOutage = false;
 
@@ -227,7 +227,7 @@ export function retryContextOf(core: Core, attempt: Attempt): RetryContext {
     attempt: attempt.number,
     maxAttempts: delivery.maxAttempts,
     lapses: delivery.lapses,
-    ambiguousFailures: attempt.ambiguousFailures,
+    evidence: attempt.evidence,
     mayBeOutage: attempt.mayBeOutage,
     // A receiver's base delay may exceed the default cap; it then acts as the cap.
     backoff: { baseMs, capMs: receiver?.policy.backoffCapMs ?? Math.max(settings.backoffCapMs, baseMs) },

@@ -1,6 +1,6 @@
 import { Batch } from "./batch.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
-import { isFirstTry } from "../admission/failure_streaks.ts";
+import { isFirstTry } from "../admission/call_windows.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
@@ -20,7 +20,7 @@ export class OpenBatches {
   readonly #onClosed: OnClosed;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
   /**
-   * The current batch size of each receiver with `circuitBreaker`. It drops to 1 after a failed batch, and doubles with
+   * The current batch size of each receiver with `circuitBreaker`. It halves with each failed batch, and doubles with
    * each successful one. Otherwise a bad event in every batch would look like an outage, and never be found.
    */
   readonly #slowStart = new Map<string, number>();
@@ -79,7 +79,7 @@ export class OpenBatches {
     const size = this.#slowStart.get(key);
     if (outcome?.kind === "succeeded" && size !== undefined) this.#slowStart.set(key, size + 1);
     if (outcome?.kind === "failed" && batch.running.every((member) => member.outcome?.kind === "failed")) {
-      this.#slowStart.set(key, 1);
+      this.#slowStart.set(key, Math.max(1, batch.running.length >> 1));
     }
   }
 

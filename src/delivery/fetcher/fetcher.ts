@@ -11,6 +11,7 @@ import { kindOf, type PlannedClaim } from "../admission/policy.ts";
 import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
+import { BreakerClaims } from "./breaker_claims.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
 import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
@@ -62,6 +63,8 @@ export class Fetcher {
   readonly #core: Core;
   readonly #options: FetcherOptions & FetcherDependencies;
   readonly #targets: TargetClaims;
+  /** Undefined unless `circuitBreaker` applies to one of the receivers. */
+  readonly #breakers: BreakerClaims | undefined;
   /** Undefined if claims are exhaustive, because this lookup ignores rows that are due after the next poll. */
   readonly #heads: HeadLookup | undefined;
   /** Spaces out the query of `#withoutIdle`. It ignores the claim cursors, so an old Postgres snapshot can slow it. */
@@ -73,6 +76,14 @@ export class Fetcher {
     this.#core = core;
     this.#options = options;
     this.#targets = new TargetClaims(core, options);
+    const { served, options: { countsEveryFailure } } = options.admission;
+    if (!countsEveryFailure && served.some(({ receiver }) => receiver?.policy.circuitBreaker)) {
+      this.#breakers = new BreakerClaims(core, {
+        ...options,
+        claimById: (key, id) => this.#claimOnly([key], { deliveryIds: [id] }),
+        release: (rows) => this.tryRelease(rows),
+      });
+    }
     this.#heads = options.exhaustive ? undefined : new HeadLookup(core);
     this.#lookupCooldown = new Cooldown(core.clock, { ratio: 20, slowMs: 30 });
   }
@@ -119,7 +130,8 @@ export class Fetcher {
       }
       const asked = new Set(plan.flatMap(({ receivers }) => receivers));
       for (const claim of claims) if (!results.has(claim)) claim.receivers.forEach((key) => asked.delete(key));
-      return { rows: this.#interleave([...results.values()]), sentAt, asked };
+      const rows = this.#interleave([...results.values()]);
+      return { rows: this.#breakers ? await this.#breakers.prepare(rows) : rows, sentAt, asked };
     } catch (error) {
       await this.tryRelease([...results.values()].flat());
       throw error;

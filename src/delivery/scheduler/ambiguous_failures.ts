@@ -1,6 +1,7 @@
 import type { Evidence } from "../../retry/decide_settlement.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
-import { destinationOf, isFirstTry } from "../admission/failure_streaks.ts";
+import { setBounded } from "../../util/bounded_map.ts";
+import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
 
 /** How many deliveries, and how many destinations, are remembered. A forgotten delivery starts again as untried. */
 const MAX_ENTRIES = 100_000;
@@ -35,7 +36,8 @@ export class AmbiguousFailures {
     const { fence: { id }, claimedNow, availableAt } = delivery;
     this.#destinationOf(delivery, -Infinity);
     if (isFirstTry(delivery) || this.#deliveries.has(id)) return;
-    remember(this.#deliveries, id, { failures: 1, failedAt: claimedAt - Number(claimedNow - availableAt) / 1000 });
+    const failedAt = claimedAt - Number(claimedNow - availableAt) / 1000;
+    setBounded(this.#deliveries, id, { failures: 1, failedAt }, MAX_ENTRIES);
   }
 
   onSucceeded(delivery: ClaimedDelivery, startedAt: number): void {
@@ -63,7 +65,7 @@ export class AmbiguousFailures {
     if (seemsDown) destination.seemedDownAt = now;
     const previous = this.#deliveries.get(delivery.fence.id);
     const failures = (previous?.failures ?? 0) + 1;
-    remember(this.#deliveries, delivery.fence.id, { failures, failedAt: now });
+    setBounded(this.#deliveries, delivery.fence.id, { failures, failedAt: now }, MAX_ENTRIES);
     const since = previous?.failedAt ?? now;
     const hasAcceptedOthers = destination.acceptedAt > Math.max(since, destination.seemedDownAt);
     return { failures, hasAcceptedOthers, isIntermittent: destination.recoveredAt > since };
@@ -73,14 +75,7 @@ export class AmbiguousFailures {
   #destinationOf(delivery: ClaimedDelivery, seemedDownAt: number): Destination {
     const key = destinationOf(delivery);
     const destination = this.#destinations.get(key) ?? { acceptedAt: -Infinity, recoveredAt: -Infinity, seemedDownAt };
-    remember(this.#destinations, key, destination);
+    setBounded(this.#destinations, key, destination, MAX_ENTRIES);
     return destination;
   }
-}
-
-/** Sets an entry, and evicts the least recently set one if the map is full. */
-function remember<T>(entries: Map<string, T>, key: string, value: T): void {
-  entries.delete(key);
-  entries.set(key, value);
-  if (entries.size > MAX_ENTRIES) entries.delete(entries.keys().next().value!);
 }

@@ -4,7 +4,7 @@ import type { ClaimedDelivery } from "../../storage/records.ts";
 import { byClaimOrder } from "../../storage/shared/claimed.ts";
 import { logger } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
-import { destinationOf } from "../admission/failure_streaks.ts";
+import { destinationOf } from "../admission/call_windows.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
 const log = logger(["delivery"]);
@@ -47,8 +47,8 @@ export class CrashSuspects {
    * stop the relay again. A row on its last chance stays isolated.
    */
   onSurvived(suspects: readonly Attempt[]): void {
-    for (const { ambiguousFailures, delivery: { fence, lapses } } of suspects) {
-      if (ambiguousFailures && lapses < this.#core.settings.maxLapses) this.#cleared.set(fence.id, lapses);
+    for (const { evidence, delivery: { fence, lapses } } of suspects) {
+      if (evidence && lapses < this.#core.settings.maxLapses) this.#cleared.set(fence.id, lapses);
     }
   }
 

@@ -28,6 +28,8 @@ export class QueueEntry {
   readonly submission: Submission;
   /** The order of arrival across all receivers. */
   readonly sequence: number;
+  /** Whether its circuit has opened since the claim, so that it will be released instead of started. */
+  yieldsToProbe = false;
 
   constructor(attempt: Attempt, submission: Submission, sequence: number) {
     this.attempt = attempt;

@@ -15,8 +15,6 @@ import { AttemptQueue, QueueEntry, Submission } from "./queue.ts";
 
 /** Bounds the wait for a release to be written, so that an outage does not stall the caller. */
 const RELEASE_WAIT_MS = 1000;
-/** A row that is released with any delay loses its place in the queue. */
-const SHORTEST_DELAY_MS = 1;
 /** Bounds how often a waiting crash suspect's place in a rate limit is renewed. */
 const RATE_RENEWAL_MS = { min: 25, max: 60_000 };
 
@@ -230,7 +228,7 @@ export class Scheduler {
   /** Takes the queue's first attempt, and either gives it a slot and starts it, or releases it. */
   #startNext(queue: AttemptQueue): void {
     const { state, target, entries, batchGroup } = queue;
-    const { attempt, submission } = entries.shift()!;
+    const { attempt, submission, yieldsToProbe } = entries.shift()!;
     queue.count(-1);
     submission.started++;
     if (--submission.remaining === 0) submission.done.resolve();
@@ -239,15 +237,11 @@ export class Scheduler {
     if (entries.length === 0) this.notify();
     else this.#queued.splice(this.#queued.findLastIndex((other) => other.sequence < queue.sequence) + 1, 0, queue);
 
-    if (releaseReasonOf(this.#admission, state, attempt.delivery.target)) return void this.#runner.release(attempt, 0);
+    if (yieldsToProbe || releaseReasonOf(this.#admission, state, attempt.delivery.target)) {
+      return void this.#runner.release(attempt, 0);
+    }
     if (state.receiver?.policy.ordered && this.#dependencies.orderingKeys.isBlocked(attempt.delivery)) {
       return void this.#runner.release(attempt, this.#core.settings.pollMs);
-    }
-    // A single pass gets no probe after it suspends a receiver. The retries that have failed so far may all be bad
-    // events, so the remaining ones go to the back of the queue, and an untried delivery tests the destination.
-    if (this.#admission.options.isSinglePass && this.#admission.streaks.maySkip(attempt.delivery)) {
-      this.#admission.streaks.onSkipped(attempt.delivery);
-      return void this.#runner.release(attempt, SHORTEST_DELAY_MS);
     }
     attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery), target);
     this.#running.add(attempt);
@@ -290,8 +284,17 @@ export class Scheduler {
   onExecuted(attempt: Attempt): void {
     const { delivery, running, interruption, receiver, timeoutMs, leaseMs } = attempt;
     this.#runner.batches.onExecuted(attempt);
+    if (attempt.mayBeOutage && this.#admission.windows.isOpen(delivery)) this.#yieldToProbe(delivery);
     if (!running || !interruption || !receiver?.policy.ordered) return;
     this.#dependencies.orderingKeys.block(delivery, running, timeoutMs ?? leaseMs);
+  }
+
+  /** Keeps the destination's queued rows from becoming its probe, which the next claim chooses. */
+  #yieldToProbe({ receiverKey, target }: ClaimedDelivery): void {
+    const queue = this.#queued.find(({ firstRow }) =>
+      firstRow.receiverKey === receiverKey && firstRow.target === target
+    );
+    for (const entry of queue?.entries ?? []) entry.yieldsToProbe = true;
   }
 
   /** Frees the attempt's slot, if it has one. A batch's slot is freed by its last attempt. */

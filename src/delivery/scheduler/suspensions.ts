@@ -4,7 +4,10 @@ import {
   blameForHandlerError,
   isDestinationUnavailable,
   isOrdinaryError,
+  isRequestedRetry,
+  mayBeOutage,
   resolveAmbiguity,
+  type RetryContext,
   suspensionMs,
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
@@ -14,11 +17,13 @@ import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
-import { isFirstTry } from "../admission/failure_streaks.ts";
+import { isFirstTry } from "../admission/call_windows.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
+import type { DeliveryState } from "../state.ts";
 import type { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
+import type { RecentDeliveries } from "./recent_deliveries.ts";
 import { describeHttpStatus } from "../../util/http_status.ts";
 
 const log = logger(["delivery"]);
@@ -43,16 +48,18 @@ export class Suspensions {
   readonly #admission: Admission;
   readonly #breaker: CircuitBreaker | undefined;
   readonly #ambiguous: AmbiguousFailures;
+  readonly #recent: RecentDeliveries;
   /** How often the database has failed each delivery. Kept only in a single pass. */
   readonly #outagesById = new Map<string, number>();
   readonly #logThrottle = new LogThrottle();
 
   /** `onEndedEarly` is called when an operator's retry allows a probe. */
-  constructor(core: Core, admission: Admission, ambiguous: AmbiguousFailures, onEndedEarly: () => void) {
+  constructor(core: Core, admission: Admission, shared: DeliveryState, onEndedEarly: () => void) {
     this.#core = core;
     this.#admission = admission;
     this.#breaker = admission.options.breaker;
-    this.#ambiguous = ambiguous;
+    this.#ambiguous = shared.ambiguousFailures;
+    this.#recent = shared.recentDeliveries;
     this.deferrals = new DeferralWatcher(core, onEndedEarly);
   }
 
@@ -62,7 +69,9 @@ export class Suspensions {
     const { outcome, delivery } = attempt;
     if (!this.#breaker || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
-    const isUnavailable = attempt.mayBeOutage ? this.#opensCircuit(attempt) : isDestinationUnavailable(outcome, retry);
+    const isUnavailable = attempt.mayBeOutage
+      ? this.#admission.windows.isOpen(delivery)
+      : isDestinationUnavailable(outcome, retry);
     if (!isUnavailable && suspensionMs(outcome, retry) === undefined) return;
     const state = this.#admission.stateOf(delivery.receiverKey);
     const { publishes, circuitBreaker } = state.receiver!.policy;
@@ -87,40 +96,36 @@ export class Suspensions {
     if (hasBreaker) this.#ambiguous.adopt(delivery, attempt.claimedAt);
     if (outcome?.kind === "succeeded") {
       this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
-      this.#admission.streaks.onSucceeded(delivery);
+      this.#admission.windows.onSucceeded(delivery, attempt.batch ?? attempt);
+      if (hasBreaker) this.#recent.onExecuted(delivery, true);
     }
     if (outcome?.kind !== "failed") return;
-    if (hasBreaker && isOrdinaryError(outcome.error)) return this.#weighOrdinaryError(attempt);
     const retry = retryContextOf(this.#core, attempt);
+    if (hasBreaker && (isOrdinaryError(outcome.error) || isRequestedRetry(outcome.error))) {
+      return this.#weighHandlerError(attempt, outcome.error, retry);
+    }
     const blame = blameForHandlerError(outcome.error, retry);
     if (blame === "outage") this.#ambiguous.onOutage(delivery, performance.now());
     if (blame !== "either") return;
-    const evidence = this.#ambiguous.onFailed(delivery, performance.now());
-    attempt.ambiguousFailures = evidence.failures;
+    const evidence = attempt.evidence = this.#ambiguous.onFailed(delivery, performance.now());
     const setsMaxAttempts = attempt.receiver?.policy.publishes?.setsMaxAttempts ?? false;
     attempt.outcome = { kind: "failed", error: resolveAmbiguity(outcome.error, retry, evidence, setsMaxAttempts) };
   }
 
-  /** Decides whether an ordinary error may be an outage. Logs and hooks get the original error in either case. */
-  #weighOrdinaryError(attempt: Attempt): void {
+  /** Decides whether an error under `circuitBreaker` may be an outage. Logs and hooks get the original either way. */
+  #weighHandlerError(attempt: Attempt, error: unknown, retry: RetryContext): void {
     const { delivery } = attempt;
-    const { streaks, options: { isSinglePass } } = this.#admission;
-    const evidence = this.#ambiguous.onFailed(delivery, performance.now(), streaks.seemsDown(delivery));
-    attempt.ambiguousFailures = evidence.failures;
-    attempt.mayBeOutage = !evidence.hasAcceptedOthers || evidence.isIntermittent;
-    // A delivery that has used an attempt is probably a bad event, whose retries must not open a quiet receiver's
-    // circuit. A single pass counts them anyway: if they are slow, they keep coming due, and it would never end.
-    if (attempt.mayBeOutage && (delivery.attempts === 0 || isSinglePass)) {
-      streaks.onFailed(delivery, attempt.batch ?? attempt);
+    const { windows, options: { isSinglePass } } = this.#admission;
+    const isOpen = windows.isOpen(delivery);
+    const evidence = attempt.evidence = this.#ambiguous.onFailed(delivery, performance.now(), isOpen);
+    this.#recent.onExecuted(delivery, false);
+    attempt.mayBeOutage = mayBeOutage(error, retry, evidence, this.#recent.isDegraded(delivery));
+    // A delivery whose errors have used an attempt is probably a bad event, and must not open a quiet receiver's
+    // circuit. A single pass counts its retries anyway: if they are slow, they keep coming due, and it would never end.
+    const isSuspect = delivery.attempts > 0 && !isRequestedRetry(error);
+    if (attempt.mayBeOutage && (!isSuspect || isOpen || isSinglePass)) {
+      windows.onFailed(delivery, attempt.batch ?? attempt, attempt.probes !== undefined);
     }
-  }
-
-  /**
-   * Whether an ordinary error opens the circuit. A single pass first looks for an untried delivery; see `Scheduler`.
-   */
-  #opensCircuit({ delivery }: Attempt): boolean {
-    const { streaks, options: { isSinglePass } } = this.#admission;
-    return streaks.seemsDown(delivery) && !(isSinglePass && streaks.maySkip(delivery));
   }
 
   /**
@@ -135,8 +140,8 @@ export class Suspensions {
     const isConclusive = attempt.wasRecorded && attempt.context !== undefined;
     const circuit = suspending.get(attempt);
     if (circuit && isConclusive) this.#suspend(attempt, ...circuit);
-    // Only a success ends a streak. A handler that cancels its delivery, for example, may not have called anything.
-    const hasRecovered = isConclusive && !this.#admission.streaks.seemsDown(attempt.delivery);
+    // Under `circuitBreaker` it takes a success: a handler that cancels its delivery may not have called anything.
+    const hasRecovered = isConclusive && !this.#admission.windows.isOpen(attempt.delivery);
     for (const probe of probes ?? []) probe.breaker.endProbe(probe, hasRecovered);
     attempt.probes = undefined;
     return suspending.delete(attempt) || probes !== undefined;
@@ -157,7 +162,8 @@ export class Suspensions {
   }
 
   #suspend(attempt: Attempt, breaker: CircuitBreaker, circuit: string): void {
-    const { outcome, delivery: { receiverKey } } = attempt;
+    const { outcome, delivery } = attempt;
+    const { receiverKey } = delivery;
     if (outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
     const requestedMs = suspensionMs(outcome, retry);
@@ -167,11 +173,16 @@ export class Suspensions {
       return breaker.suspend(circuit, requestedMs, receiverKey);
     }
     const cause = unavailabilityOf(outcome.error, retry);
-    const wasOpen = breaker.outageOf(circuit, receiverKey) !== undefined;
-    const isRetry = !isFirstTry(attempt.delivery);
-    const ms = breaker.trip(circuit, { receiverKey, cause, isRetry, isStreak: attempt.mayBeOutage });
+    const unavailability = { receiverKey, cause, isRetry: !isFirstTry(delivery) };
+    if (attempt.mayBeOutage) {
+      const { windows } = this.#admission;
+      breaker.trip(circuit, { ...unavailability, isHandlerError: true, probesAtOnce: windows.probesAtOnce(delivery) });
+      // Until a probe has failed too, it may be a false alarm that delays nothing.
+      if (attempt.probes && windows.failedProbes(delivery) === 1) this.#logOpened(attempt, outcome.error);
+      return;
+    }
+    const ms = breaker.trip(circuit, unavailability);
     if (ms === undefined) return;
-    if (attempt.mayBeOutage) return wasOpen ? undefined : this.#logOpened(attempt, outcome.error);
     const response = describeHttpStatus(outcome.error);
     const why = response ? "{cause}, {response}" : "{cause}";
     const properties = {

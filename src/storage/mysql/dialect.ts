@@ -18,6 +18,7 @@ import type { MysqlTables } from "./identifiers.ts";
 import { nameOfTable, OWN_DATABASE, ownTable } from "./own_database.ts";
 import { clock, integers, sql, when } from "./sql.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
+import { candidateOf } from "./statements/fragments/order_keys.ts";
 import { isOwedToTarget } from "./statements/fragments/queues.ts";
 
 /** Takes the tables of a prefix. */
@@ -103,6 +104,8 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
       sql`(select event.name from ${events} event where event.id = ${raw(delivery)}.event_id) = ${name}`,
     isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
     queueAt: (delivery) => raw(`${delivery}.queue_at`),
+    targetQueueAt: (delivery) => raw(`${delivery}.target_at`),
+    nextOfKey: (delivery) => candidateOf(tables, raw(`${delivery}.receiver_key`), raw(`${delivery}.order_key`)),
     endedStatus: (delivery) => raw(`${delivery}.phase`),
     keyWithoutTarget: (delivery) =>
       raw(`if(

@@ -15,6 +15,7 @@ import type { List, Now } from "../sql/queries/query.ts";
 import { raw, type Sql, sql, when } from "../sql/template.ts";
 import { receiversWith } from "./statements/fragments/deliveries.ts";
 import { isLockedByTransaction } from "./statements/fragments/leases.ts";
+import { candidateIdOf } from "./statements/fragments/order_keys.ts";
 import { LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
 
 /** Takes the quoted name of a schema. */
@@ -133,6 +134,9 @@ export function postgresDialect(owed: string): Dialect {
         else ${raw(isLockedByTransaction(delivery))}
       end`,
     queueAt: (delivery) => raw(`${delivery}.available_at`),
+    targetQueueAt: (delivery) => raw(`${delivery}.available_at`),
+    nextOfKey: (delivery) =>
+      raw(candidateIdOf(owed, { receiverKey: `${delivery}.receiver_key`, orderKey: `${delivery}.order_key` })),
     endedStatus: (delivery) => raw(`${delivery}.status`),
     keyWithoutTarget: (delivery) =>
       raw(`case

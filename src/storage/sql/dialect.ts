@@ -101,6 +101,10 @@ interface Expressions {
   isRunning(delivery: string, now: Now): Sql;
   /** An owed delivery's `available_at`, from the column that is indexed. */
   queueAt(delivery: string): Sql;
+  /** Like `queueAt`, for the index that `owedToTarget` reads. */
+  targetQueueAt(delivery: string): Sql;
+  /** The id of the delivery whose turn it is, among those with this one's receiver and ordering key. */
+  nextOfKey(delivery: string): Sql;
   /** The `status` of a delivery that ended without success, from the column that is indexed. */
   endedStatus(delivery: string): Sql;
   /** A delivery's ordering key as the application gave it; see `TARGET_SUFFIX_LENGTH`. */

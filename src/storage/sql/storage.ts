@@ -1,6 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import type { StorageApplications } from "../applications.ts";
 import type { StorageBacklog } from "../backlog.ts";
+import type { StorageDestinations } from "../destinations.ts";
 import type { StorageHeartbeats } from "../heartbeats.ts";
 import type { StorageInbox } from "../inbox.ts";
 import type { StorageLimits } from "../limits.ts";
@@ -28,6 +29,7 @@ import type {
 import type { ClaimedTargets, ClaimTargetsRequest, StorageTargets } from "../targets.ts";
 import { applicationsOn } from "./applications.ts";
 import { backlogOn } from "./backlog.ts";
+import { destinationsOn } from "./destinations.ts";
 import { type ColumnsOf, instant, integer, nullable, text } from "./columns.ts";
 import { isOfReceiver, statusOf } from "./fragments.ts";
 import { readHealth } from "./health.ts";
@@ -63,6 +65,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly backlog: StorageBacklog;
+  readonly destinations: StorageDestinations;
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
   readonly #runner: Runner;
@@ -82,6 +85,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
       claim: (request, within) => this.claimTargets(request, within),
       prune: (now) => this.pruneTargets(now),
     };
+    this.destinations = destinationsOn(runner, this.targets.isIndexed);
   }
 
   abstract acknowledgeAll(

@@ -15,6 +15,7 @@ import type { List, Now } from "../sql/queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
 import { HAS_ENDED } from "./statements/fragments/deliveries.ts";
+import { candidateOf, keyOf } from "./statements/fragments/ordering.ts";
 import { receiversWith } from "./statements/fragments/receivers.ts";
 import { CLOCK } from "./statements/fragments/time.ts";
 import { tablesOf } from "./statements/tables.ts";
@@ -146,6 +147,8 @@ export function sqliteDialect(names: Names): Dialect {
       sql`exists (select 1 from ${events} event where event.id = ${raw(delivery)}.event_id and event.name = ${name})`,
     isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
     queueAt: (delivery) => raw(`${delivery}.available_at`),
+    targetQueueAt: (delivery) => raw(`${delivery}.available_at`),
+    nextOfKey: (delivery) => raw(candidateOf(tables, keyOf(delivery))),
     endedStatus: (delivery) => raw(`${delivery}.status`),
     keyWithoutTarget: (delivery) =>
       raw(`iif(

@@ -1,3 +1,4 @@
+import { circuitBreakerMutants } from "./circuit_breaker.ts";
 import { connectionMutants } from "./connections.ts";
 import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
@@ -25,6 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...mysqlOperationMutants,
   ...mysqlTransactionMutants,
   ...ruleMutants,
+  ...circuitBreakerMutants,
   ...connectionMutants,
   ...limitMutants,
   ...pauseMutants,

@@ -49,6 +49,7 @@ import { rerunCases } from "./retry/reruns.ts";
 import { rejectedOutcomeCases } from "./delivery/rejected_outcomes.ts";
 import { outsideCases } from "./firing/outside.ts";
 import { ownTransactionCases } from "./firing/own_transaction.ts";
+import { breakerProbeCases } from "./retry/breaker_probes.ts";
 import { pauseCases } from "./delivery/circuit_breaker.ts";
 import { payloadCases } from "./firing/payloads.ts";
 import { pruneCases, sweepCases } from "./operations/prune.ts";
@@ -184,6 +185,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   deferrals: deferralCases,
   pauses: pauseCases,
   circuitBreaker: partnerOutageCases,
+  "circuitBreaker's probes": breakerProbeCases,
   lanes: laneCases,
   "claims by target": targetClaimCases,
   admission: admissionCases,

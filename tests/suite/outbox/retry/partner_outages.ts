@@ -11,7 +11,7 @@ import {
   RetryAfter,
 } from "../../../../mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
-import { type Cases, type Given, upTo } from "../given.ts";
+import { type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime, each } from "../timing.ts";
 
 const MINUTE = 60_000;
@@ -237,7 +237,7 @@ export const partnerOutageCases: Cases = each(aboutTime, {
     await given.fire(cold(), ...events(99));
     for (const _ of upTo(60)) {
       const { failed } = await deliverPending(cold());
-      assert.ok(failed! <= 6, `${failed} calls`);
+      assert.ok(failed! <= 10, `${failed} calls`);
       await takeTime(MINUTE);
     }
     partner.isDown = false;
@@ -245,20 +245,93 @@ export const partnerOutageCases: Cases = each(aboutTime, {
     assert.deepEqual(await tally(given), { "succeeded 1": 99 });
   },
 
-  "bad events at the head of the queue do not stop deliverPending, and end dead": async (given) => {
+  "many bad events end dead in a new process, once it has seen twenty new ones succeed": async (given) => {
     const partner = new Partner();
     const cold = () => given.outbox([partner.receiver({ maxAttempts: 1 })]);
     await given.fire(cold(), ...upTo(20).flatMap((n) => [Synced({ n: 100 * n }), Synced({ n })]));
     assert.deepEqual(await deliverPending(cold()), { failed: 20, succeeded: 20 });
+    await given.fire(cold(), ...events(30));
+    await takeTime(MINUTE);
+    assert.deepEqual(await deliverPending(cold()), { succeeded: 30, dead: 20 });
+  },
+
+  "bad events at the head of the queue do not stop deliverPending": async (given) => {
+    const partner = new Partner();
+    const cold = () => given.outbox([partner.receiver({ maxAttempts: 1 })]);
+    await given.fire(cold(), ...upTo(20).flatMap((n) => [Synced({ n: 100 * n }), Synced({ n })]));
+    await deliverPending(cold());
     await takeTime(MINUTE);
     await given.fire(cold(), ...events(30));
-    assert.deepEqual(await deliverPending(cold()), { failed: 5, succeeded: 30, dead: 15 });
+    assert.deepEqual([await deliverPending(cold()), openings(given)], [{ failed: 20, succeeded: 30 }, []]);
+  },
+
+  "a run of bad events ends dead in a relay once new events succeed again": async (given) => {
+    const outbox = given.outbox([new Partner().receiver()]);
+    await given.fire(outbox, ...upTo(40).map((n) => Synced({ n: 100 * n })));
+    await using _ = await given.relay(outbox);
+    for (const n of upTo(30)) {
+      await given.fire(outbox, Synced({ n }));
+      await takeTime(5000);
+    }
+    assert.deepEqual(await tally(given), { "dead 5": 40, "succeeded 1": 30 });
+  },
+
+  "retries thin out while half of the events are bad": async (given) => {
+    const outbox = given.outbox([new Partner().receiver({ maxAttempts: 1 })]);
+    await given.fire(outbox, ...upTo(5).flatMap((n) => [Synced({ n: 100 * n }), Synced({ n })]), Synced({ n: 6 }));
+    await deliverPending(outbox);
+    const passAt = (minutes: number) => deliverPending(outbox, { now: later({ minutes }) });
+    assert.deepEqual([await passAt(100), await passAt(107), await passAt(108)], [{ failed: 5 }, {}, { failed: 5 }]);
+  },
+
+  "a relay also probes with the oldest delivery, in case the newest are bad": async (given) => {
+    const partner = new Partner();
+    const outbox = given.outbox([partner.receiver({ concurrency: 1 })]);
+    const bad = (count: number) => upTo(count).map(() => Synced({ n: 100 }));
+    await given.fire(outbox, ...bad(6), ...events(5), ...bad(100));
+    await using _ = await given.relay(outbox);
+    await takeTime(15_000);
+    assert.deepEqual(partner.accepted, upTo(5));
+  },
+
+  "RetryAfter uses all but the last attempt in an outage, and keeps its delay": async (given) => {
+    const outbox = given.outbox([receiver(Synced, "crm", () => new RetryAfter({ minutes: 10 }), BREAKER)]);
+    await given.fire(outbox, ...events(1));
+    const counts = [];
+    for (const minutes of [0, 10, 20, 30, 40, 49, 50]) {
+      counts.push((await deliverPending(outbox, { now: later({ minutes }) })).failed ?? 0);
+    }
+    assert.deepEqual([counts, await tally(given)], [[1, 1, 1, 1, 1, 0, 1], { "failed 4": 1 }]);
+  },
+
+  "a handler that polls with RetryAfter opens no circuit, and stops at maxAttempts": async (given) => {
+    const outbox = given.outbox([receiver(Synced, "crm", ({ n }, { attempt }) => {
+      if (n === 1 || attempt < 3) throw new RetryAfter({ seconds: 3 });
+    }, BREAKER)]);
+    await using _ = await given.relay(outbox);
+    for (const n of upTo(20)) {
+      await given.fire(outbox, Synced({ n }));
+      await takeTime(1000);
+    }
+    assert.equal((await given.outcomes())[0], "crm dead 5");
+    await takeTime(10_000);
+    assert.deepEqual([await tally(given), openings(given)], [{ "dead 5": 1, "succeeded 3": 19 }, []]);
+  },
+
+  "a failed batch halves the next, so a flaky partner still gets large ones": async (given) => {
+    const sizes: number[] = [];
+    const outbox = given.outbox([receiver(Synced, "crm", (all) => {
+      if (sizes.push(all.length) % 2 === 1) throw new PartnerError("503");
+    }, { ...BREAKER, batch: { max: 10 } })]);
+    await given.fire(outbox, ...events(30));
+    await deliverPending(outbox);
+    assert.deepEqual(sizes, [10, 5, 10, 5]);
   },
 
   "deliverPending returns although slow failures keep coming due": async (given) => {
     const outbox = given.outbox([receiver(Synced, "crm", () => new Promise(() => {}), BREAKER)]);
     await given.fire(outbox, ...events(3));
-    assert.ok((await deliverPending(outbox)).failed! <= 6);
+    assert.ok((await deliverPending(outbox)).failed! <= 10);
     assert.deepEqual(await tally(given), { "failed 0": 3 });
   },
 

@@ -1,0 +1,119 @@
+import type { ClaimedDelivery } from "../../storage/records.ts";
+import { setBounded } from "../../util/bounded_map.ts";
+import { MAX_TARGETS } from "./target_shares.ts";
+
+const WINDOW = 200;
+/** Fewer failed calls in a row are more likely bad events, which must hold nothing up. */
+const MIN_FAILURES = 5;
+/** Each earlier failure in the window makes a run of failures less surprising, so the run must be this much longer. */
+const FAILURES_PER_EARLIER_FAILURE = 3;
+/** Bounds the time that one `deliverPending` call spends on a destination that is down. */
+const MAX_PROBES_PER_PASS = 20;
+/** One in so many of a relay's probes takes the oldest delivery, in case the newest ones are the bad events. */
+const OLDEST_PROBE_INTERVAL = 3;
+
+interface Window {
+  /** Whether each call failed, oldest first. An open circuit adds none, so a long outage weighs like a short one. */
+  readonly calls: boolean[];
+  /** Keep the deliveries of one batch from counting as several calls. */
+  readonly failedCalls: WeakSet<object>;
+  readonly succeededCalls: WeakSet<object>;
+  isOpen: boolean;
+  failedProbes: number;
+}
+
+/**
+ * Decides when the circuit of a receiver with `circuitBreaker` opens, from each destination's last 200 handler calls. A
+ * destination is a receiver, or one of its targets.
+ *
+ * The circuit opens when the failures since the last success are too many for the rest of the window to explain: five
+ * if no other call failed, and about 120 if half of them did. Any success closes it. So each time that a probe shows a
+ * run of bad events to be a false alarm, the next alarm needs a run four times as long.
+ */
+export class CallWindows {
+  /** Whether any circuit has opened. */
+  hasOpened = false;
+  readonly #isSinglePass: boolean;
+  /** Only the destinations with a failure in their window. */
+  readonly #windows = new Map<string, Window>();
+
+  constructor(isSinglePass: boolean) {
+    this.#isSinglePass = isSinglePass;
+  }
+
+  /** `call` is the attempt, or its batch. */
+  onSucceeded(delivery: ClaimedDelivery, call: object): void {
+    const window = this.#find(delivery);
+    if (window === undefined) return;
+    window.isOpen = false;
+    window.failedProbes = 0;
+    if (window.succeededCalls.has(call)) return;
+    window.succeededCalls.add(call);
+    append(window.calls, false);
+    if (!window.calls.includes(true)) this.#windows.delete(destinationOf(delivery));
+  }
+
+  /** `call` is the attempt, or its batch. */
+  onFailed(delivery: ClaimedDelivery, call: object, isProbe: boolean): void {
+    const window: Window = this.#find(delivery) ??
+      { calls: [], failedCalls: new WeakSet(), succeededCalls: new WeakSet(), isOpen: false, failedProbes: 0 };
+    setBounded(this.#windows, destinationOf(delivery), window, MAX_TARGETS);
+    if (window.isOpen && isProbe) window.failedProbes++;
+    if (window.isOpen || window.failedCalls.has(call)) return;
+    window.failedCalls.add(call);
+    append(window.calls, true);
+    const inARow = failuresInARow(window);
+    const earlier = window.calls.filter((hasFailed) => hasFailed).length - inARow;
+    window.isOpen = inARow >= MIN_FAILURES + FAILURES_PER_EARLIER_FAILURE * earlier;
+    this.hasOpened ||= window.isOpen;
+  }
+
+  isOpen(delivery: ClaimedDelivery): boolean {
+    return this.#find(delivery)?.isOpen ?? false;
+  }
+
+  /** How many probes have failed since the circuit opened. */
+  failedProbes(delivery: ClaimedDelivery): number {
+    return this.#find(delivery)?.failedProbes ?? 0;
+  }
+
+  /**
+   * Whether the next probe starts without a wait. A relay's first one does. A single pass cannot wait, so it makes as
+   * many probes as it took failures to open the circuit, and then leaves the destination to the next pass.
+   */
+  probesAtOnce(delivery: ClaimedDelivery): boolean {
+    const window = this.#find(delivery);
+    if (!window?.isOpen) return true;
+    return window.failedProbes < (this.#isSinglePass ? Math.min(failuresInARow(window), MAX_PROBES_PER_PASS) : 1);
+  }
+
+  /** Whether the circuit is open, and its next probe should be the newest delivery. */
+  probesNewest(delivery: ClaimedDelivery): boolean {
+    const window = this.#find(delivery);
+    if (!window?.isOpen) return false;
+    // Each pass begins with the oldest deliveries anyway.
+    return this.#isSinglePass || (window.failedProbes + 1) % OLDEST_PROBE_INTERVAL !== 0;
+  }
+
+  #find(delivery: ClaimedDelivery): Window | undefined {
+    return this.#windows.size === 0 ? undefined : this.#windows.get(destinationOf(delivery));
+  }
+}
+
+function append(calls: boolean[], hasFailed: boolean): void {
+  if (calls.push(hasFailed) > WINDOW) calls.shift();
+}
+
+function failuresInARow({ calls }: Window): number {
+  return calls.length - 1 - calls.lastIndexOf(false);
+}
+
+/** Whether the delivery has never been retried or deferred, by any process: either moves `availableAt`. */
+export function isFirstTry({ availableAt, owedSince, dueAt }: ClaimedDelivery): boolean {
+  return availableAt <= owedSince || (dueAt !== null && availableAt <= dueAt);
+}
+
+/** Identifies the delivery's receiver and target. */
+export function destinationOf({ receiverKey, target }: ClaimedDelivery): string {
+  return `${receiverKey}\0${target}`;
+}

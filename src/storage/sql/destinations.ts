@@ -1,0 +1,80 @@
+import type { Destination, StorageDestinations } from "../destinations.ts";
+import { targetDigest } from "../shared/keys.ts";
+import type { StorageTargets } from "../targets.ts";
+import type { StorageTransaction } from "../transaction.ts";
+import { text } from "./columns.ts";
+import { dueSince } from "./fragments.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { type Sql, sql } from "./template.ts";
+
+/** How far `newestDue` reads from the end of a queue. */
+const SCANNED_ROWS = 1000;
+/** Other workers may hold some of them. */
+const CANDIDATES = 10;
+
+/** A destination's owed deliveries, as an index holds them. */
+interface Queue {
+  /** A row source of `delivery`. */
+  readonly source: Sql;
+  readonly availableAt: Sql;
+}
+
+/** Implements `StorageDestinations`. */
+export function destinationsOn(runner: Runner, isIndexed: StorageTargets["isIndexed"]): StorageDestinations {
+  const db = runner.dialect;
+
+  async function queueOf({ receiverKey, target }: Destination, within?: StorageTransaction): Promise<Queue> {
+    if (target !== "" && await isIndexed(within)) {
+      return { source: db.owedToTarget(receiverKey, targetDigest(target)), availableAt: db.targetQueueAt("delivery") };
+    }
+    return {
+      source: sql`${db.owed} and delivery.receiver_key = ${receiverKey} and delivery.target = ${target}`,
+      availableAt: db.queueAt("delivery"),
+    };
+  }
+
+  return {
+    async newestDue(destination, now, within) {
+      const { source, availableAt } = await queueOf(destination, within);
+      const rows = await new Reader(runner, "find a trial delivery", "relay", within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select delivery.id, delivery.receiver_key, delivery.order_key, delivery.status,
+                ${dueSince("delivery")} as due_since
+              from ${source}
+                and ${availableAt} <= ${db.clock(now)}
+              order by ${availableAt} desc, delivery.id desc
+              limit ${SCANNED_ROWS}
+            ) due
+            where due.order_key is null or due.id = ${db.nextOfKey("due")}
+            order by due.status = 'pending' desc, due.due_since desc, due.id desc
+            limit ${CANDIDATES}`,
+        columns: { id: text("due.id") },
+      });
+      return rows.map(({ id }) => id);
+    },
+
+    /** Reads from the end of the queue, because a failure moves its delivery there. */
+    async countFailing(destination, limit, within) {
+      const { source, availableAt } = await queueOf(destination, within);
+      const rows = await new Reader(runner, "count failing deliveries", "relay", within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select delivery.id, delivery.status
+              from ${source}
+              order by ${availableAt} desc, delivery.id desc
+              limit ${SCANNED_ROWS}
+            ) queued
+            where queued.status = 'failed'
+            limit ${limit}`,
+        columns: { id: text("queued.id") },
+      });
+      return rows.length;
+    },
+  };
+}

@@ -1,0 +1,23 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const CASES = "tests/core/outbox/virtual_time.test.ts";
+const COMPARISON = "tests/core/delivery/circuit_breaker/comparison.test.ts";
+
+/** The rules that keep `circuitBreaker` from making things worse. */
+export const circuitBreakerMutants: readonly Mutant[] = [
+  ...mutantsOf("src/delivery/admission/call_windows.ts", CASES, [
+    ["a breaker weighs earlier failures", "EARLIER_FAILURE = 3", "EARLIER_FAILURE = 0", "with its uncommitted"],
+    ["a breaker also probes the oldest", "PROBE_INTERVAL = 3", "PROBE_INTERVAL = Infinity", "in case the newest are"],
+  ]),
+  ...mutantsOf("src/delivery/fetcher/breaker_claims.ts", CASES, [
+    ["a breaker probes the newest", "forProbes.size === 0", "true", "behind 200 bad ones", COMPARISON],
+    ["a new breaker reads stored failures", "await this.#loadStoredFailures(rows);", "", "spares last attempts"],
+  ]),
+  ...mutantsOf("src/storage/sql/destinations.ts", CASES, [
+    ["a breaker probes only due rows", "and ${availableAt} <= ${db.clock(now)}", "", "newest due deliveries"],
+    ["a breaker probes only heads of keys", "due.order_key is null or", "true or", "keeps the order of its key"],
+  ]),
+  ...mutantsOf("src/retry/decide_settlement.ts", COMPARISON, [
+    ["a breaker spares last attempts", "(isLast && isDegraded)", "false", "returns early"],
+  ]),
+];

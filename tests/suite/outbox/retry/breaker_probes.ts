@@ -1,0 +1,95 @@
+/** The cases of `circuitBreaker` that depend on each backend's queries. */
+import assert from "node:assert/strict";
+import { deliverPending, event, fire, receiver, type ReceiverOptions } from "../../../../mod.ts";
+import { type Cases, type Given, later, upTo } from "../given.ts";
+
+const Synced = event<{ n: number; key?: string; to?: string }>("crm.synced", { key: ({ n, key }) => key ?? String(n) });
+const events = (count: number) => upTo(count).map((n) => Synced({ n }));
+
+/** An outbox, as in a new process, whose handler accepts only the numbers from 100. */
+function open(given: Given, options: ReceiverOptions = {}) {
+  const calls: number[] = [];
+  const outbox = given.outbox([receiver(Synced, "crm", ({ n }) => {
+    calls.push(n);
+    if (n < 100) throw new Error("503");
+  }, { circuitBreaker: true, giveUpAfter: { days: 2 }, ...options })]);
+  return { outbox, calls };
+}
+
+const BY_ADDRESS = { targets: (payload: unknown) => [(payload as { to?: string }).to ?? "o'clock"] };
+
+async function assertProbesNewest(given: Given, options: ReceiverOptions = {}) {
+  const { outbox, calls } = open(given, options);
+  await given.fire(outbox, ...events(20));
+  await given.fire(open(given, { ...options, due: { hours: 1 } }).outbox, Synced({ n: 21 }));
+  await deliverPending(outbox);
+  assert.deepEqual(calls, [1, 2, 3, 4, 5, 20, 19, 18, 17, 16]);
+  assert.deepEqual((await given.rows()).filter(({ status }) => status === "claimed"), []);
+}
+
+/** Lets a new process see a success, and then the last attempts of deliveries that failed in another process. */
+async function retryAfterSuccess(given: Given, failing: number, options: ReceiverOptions = {}) {
+  const cold = () => open(given, { maxAttempts: 1, ...options }).outbox;
+  await given.fire(cold(), ...events(failing));
+  await deliverPending(cold(), { now: later({ minutes: 10 }) });
+  await given.fire(cold(), Synced({ n: 100 }));
+  return await deliverPending(cold(), { now: later({ minutes: 20 }) });
+}
+
+export const breakerProbeCases: Cases = {
+  "a pass probes with the newest due deliveries, and leaves none claimed": (given) => assertProbesNewest(given),
+
+  "a pass probes with a target's newest due deliveries": (given) => assertProbesNewest(given, BY_ADDRESS),
+
+  "a target's probe is never another target's delivery": async (given) => {
+    const { outbox, calls } = open(given, BY_ADDRESS);
+    await given.fire(outbox, ...events(20), Synced({ n: 100, to: "other" }));
+    assert.deepEqual(await deliverPending(outbox, { batchSize: 5 }), { failed: 10, succeeded: 1 });
+    assert.deepEqual(calls.filter((n) => n < 100).slice(5), [20, 19, 18, 17, 16]);
+  },
+
+  "an untried delivery is probed before newer retries": async (given) => {
+    const { outbox, calls } = open(given);
+    await given.fire(outbox, ...events(30));
+    await deliverPending(outbox);
+    await deliverPending(outbox, { now: later({ minutes: 10 }) });
+    assert.deepEqual(calls.slice(10), [6, 7, 8, 9, 10, 25, 24, 23, 22, 21]);
+  },
+
+  "a probe keeps the order of its key": async (given) => {
+    const { outbox, calls } = open(given, { ordered: true });
+    const healthy = upTo(15).map((n) => 100 + n);
+    await given.fire(outbox, ...events(20), ...healthy.map((n) => Synced({ n, key: "z" })));
+    await deliverPending(outbox);
+    assert.equal(calls[5], 101);
+    assert.deepEqual(calls.filter((n) => n > 100), healthy);
+  },
+
+  "a pass with a limit probes too, and runs no more than its limit": async (given) => {
+    const { outbox, calls } = open(given);
+    await given.fire(outbox, ...events(20), Synced({ n: 100 }));
+    await deliverPending(outbox, { limit: 8 });
+    assert.deepEqual(calls, [1, 2, 3, 4, 5, 100, 6, 7]);
+  },
+
+  "a pass in a transaction probes with its uncommitted deliveries": async (given) => {
+    const { outbox } = open(given);
+    await given.fire(outbox, ...events(20));
+    await outbox.transaction(async (tx) => {
+      await fire(tx, Synced({ n: 100 }));
+      assert.deepEqual(await deliverPending(tx), { failed: 20, succeeded: 1 });
+    });
+  },
+
+  "a new process lets four bad events die after a success": async (given) => {
+    assert.deepEqual(await retryAfterSuccess(given, 4), { succeeded: 1, dead: 4 });
+  },
+
+  "a new process spares last attempts if five deliveries are failing": async (given) => {
+    assert.deepEqual(await retryAfterSuccess(given, 5), { succeeded: 1, failed: 5 });
+  },
+
+  "a new process spares last attempts if five of a target's deliveries are failing": async (given) => {
+    assert.deepEqual(await retryAfterSuccess(given, 5, BY_ADDRESS), { succeeded: 1, failed: 5 });
+  },
+};
