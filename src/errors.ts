@@ -183,7 +183,7 @@ export class BrokerUnavailable extends Error {
   /** The class, for code that cannot use `instanceof`. */
   override readonly name = "BrokerUnavailable";
 
-  /** Built by the adapters; `cause` is the client's error. */
+  /** Built by the adapters; `cause` is the client's error, or only its reason if that error may hold a secret. */
   constructor(broker: string, found: string, cause?: unknown) {
     super(
       `Cannot publish to ${broker}: ${found}; check that it runs, can be reached from here and is set up for this`,

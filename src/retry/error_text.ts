@@ -52,7 +52,8 @@ function appendCauses(text: string, detail: ErrorDetail): string {
   return text.slice(0, Math.max(firstLine!.length, MAX_LENGTH - causes.length)) + causes;
 }
 
-function nestedIn({ cause, errors = [] }: ErrorDetail): ErrorDetail[] {
+/** The causes and members of an error, at any depth. */
+export function nestedIn({ cause, errors = [] }: ErrorDetail): ErrorDetail[] {
   return [...errors, ...cause ? [cause] : []].flatMap((inner) => [inner, ...nestedIn(inner)]);
 }
 

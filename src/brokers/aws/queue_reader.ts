@@ -2,7 +2,7 @@ import type { IncomingMessage } from "../../messaging/subscription.ts";
 import { systemClock } from "../../util/clock.ts";
 import { logger } from "../../util/log.ts";
 import { untilAborted } from "../../util/timeout.ts";
-import { describeClientError } from "../shared/errors.ts";
+import { describeWithCauses } from "../shared/errors.ts";
 import { receiveWithRetry } from "../shared/retry.ts";
 import { timeouts } from "../shared/timeouts.ts";
 import { type AwsSqs, MAX_MESSAGES, request } from "./client.ts";
@@ -136,7 +136,7 @@ export class QueueReader {
 
   /** These failures lose nothing: SQS redelivers the message, and the inbox deduplicates it. */
   #warn(action: string, error: unknown): void {
-    const properties = { action, queue: this.#url, error: describeClientError(error) };
+    const properties = { action, queue: this.#url, error: describeWithCauses(error) };
     log.warn("could not {action} in {queue} ({error}); SQS may deliver again", properties);
   }
 }

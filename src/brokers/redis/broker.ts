@@ -1,14 +1,14 @@
 import { Buffer } from "node:buffer";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
-import { TopicUnavailable } from "../../errors.ts";
+import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { describeClientError, tooLarge, unavailable } from "../shared/errors.ts";
+import { describeClientError, redactedCause, tooLarge } from "../shared/errors.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { causeOf } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
-import { checkPrivateMembers, reconnect } from "./ioredis.ts";
+import { checkPrivateMembers, reconnect, socketErrorOf } from "./ioredis.ts";
 
 /**
  * The required part of a Redis client. An `ioredis` client fits as is. Wrap other clients:
@@ -144,7 +144,8 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
         // After a failover, the connection stays on the former primary.
         if (/\bREADONLY\b/.test(reason)) reconnect(client);
         // Omit the client's error, which contains the command and thus the payload.
-        throw unavailable(name, causeOf(error), `the message was not confirmed (${reason})`);
+        const found = `the message was not confirmed (${reason})`;
+        throw withFailureCause(new BrokerUnavailable(name, found, underlyingError(client, error)), causeOf(error));
       }
     },
   };
@@ -159,7 +160,8 @@ async function ping(client: RedisClient): Promise<void> {
     // These causes prove no outage: the Redis user, a proxy or a client wrapper may just not allow PING.
     if (cause === "misconfigured" || cause === "unknown") return;
     if (cause === "noReply") reconnect(client);
-    throw withFailureCause(new Error(describeRedisError(error)), beforeSending(cause));
+    const failure = new Error(describeRedisError(error), { cause: underlyingError(client, error) });
+    throw withFailureCause(failure, beforeSending(cause));
   }
 }
 
@@ -190,6 +192,11 @@ export function requirePrefix(prefix: unknown, action: string): asserts prefix i
 /** Formats an error without the command arguments that some Redis replies echo. */
 export function describeRedisError(error: unknown): string {
   return describeClientError(error).replace(/,? with args beginning with:.*/, "");
+}
+
+/** What lies behind a command's error, without the command: its own causes, or else the socket's error. */
+export function underlyingError(client: RedisClient, error: unknown): Error | undefined {
+  return redactedCause(error, describeRedisError) ?? socketErrorOf(client);
 }
 
 /** Sends a command, and rejects if the reply times out. */

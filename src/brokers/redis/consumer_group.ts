@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { logger } from "../../util/log.ts";
-import { BASE64_BODY, callWithTimeout, describeRedisError, type RedisClient } from "./broker.ts";
+import { BASE64_BODY, callWithTimeout, describeRedisError, type RedisClient, underlyingError } from "./broker.ts";
 import { fieldText } from "../../messaging/content.ts";
 import { quoteInexactNumbers } from "../../util/exact_json.ts";
 import type { IncomingMessage, Queue } from "../../messaging/subscription.ts";
@@ -70,6 +70,7 @@ export class ConsumerGroup {
           ? `topic "${queue.topic}": "${stream}" in Redis is not a stream; remove it, or choose another prefix`
           : `topic "${queue.topic}": group "${queue.name}" of the stream "${stream}" cannot be ` +
             `created in Redis (${reason})`,
+        { cause: underlyingError(commands, error) },
       );
       throw withFailureCause(failure, causeOf(error));
     }

@@ -20,6 +20,8 @@ interface Ioredis extends Client, EventEmitter {
     readonly retryStrategy?: unknown;
   };
   readonly status?: string;
+  /** The latest socket. */
+  readonly stream?: { readonly errored?: Error | null };
   callBuffer?: Client["call"];
   readonly isCluster?: boolean;
   /** The commands that have been sent and not answered. */
@@ -57,6 +59,11 @@ export async function untilWritable(client: Client): Promise<void> {
   } catch (error) {
     throw signal.aborted ? new Error(`no connection within ${timeouts.redisReplyMs / 1000} seconds`) : error;
   }
+}
+
+/** Why the client's latest socket failed, if it did. Its commands only report a timeout or too many retries. */
+export function socketErrorOf(client: Client): Error | undefined {
+  return (client as Ioredis).stream?.errored ?? undefined;
 }
 
 /** Checks the member that {@linkcode reconnect} needs. Clusters, pipelines, wrappers and other clients are skipped. */

@@ -2,7 +2,7 @@ import { systemClock } from "../../util/clock.ts";
 import type { SubscriptionRunOptions } from "../../messaging/subscription.ts";
 import { describeCause, type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
-import { describeClientError } from "./errors.ts";
+import { describeWithCauses } from "./errors.ts";
 
 const log = logger(["consuming"]);
 const MAX_BACKOFF_MS = 15_000;
@@ -41,7 +41,7 @@ export async function keepSubscribed(
   consume: (status: SubscriptionStatus) => Promise<void>,
   options: KeepSubscribedOptions,
 ): Promise<void> {
-  const { broker, what = broker, signal, onReady, onOutage, describeError = describeClientError } = options;
+  const { broker, what = broker, signal, onReady, onOutage, describeError } = options;
   let isFirst = true;
   let failures = 0;
   let reported: { readonly cause: string; readonly at: number } | undefined;
@@ -62,7 +62,7 @@ export async function keepSubscribed(
       onOutage?.(cause);
       log.warn("could not consume from {broker} ({error}): {cause}; retrying", {
         broker,
-        error: describeError(error),
+        error: describeWithCauses(error, describeError),
         cause,
       });
     },
@@ -75,7 +75,7 @@ export async function keepSubscribed(
       // Omit the client's error: it may contain the command, including a payload or password.
       if (isFirst && !options.isTransient?.(error, failures)) {
         throw withFailureCause(
-          new Error(`Cannot subscribe to ${what}: ${describeError(error)}`),
+          new Error(`Cannot subscribe to ${what}: ${describeWithCauses(error, describeError)}`),
           options.causeOf(error),
         );
       }

@@ -2,9 +2,11 @@ import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { causeIn, type CauseTable } from "../shared/causes.ts";
-import { describeClientError, unavailable } from "../shared/errors.ts";
+import { describeClientError, redactedCause } from "../shared/errors.ts";
 import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
 import { webhookKeys } from "./signature.ts";
+import { BrokerUnavailable } from "../../errors.ts";
+import { withFailureCause } from "../../util/failure_policy.ts";
 
 /** Options of {@linkcode webhookBroker}. */
 export interface WebhookBrokerOptions {
@@ -98,14 +100,16 @@ export function webhookBroker(
         });
       } catch (error) {
         if (signal.aborted) throw signal.reason;
-        // Omit the cause and strip URLs from the message: a path or query may contain a secret.
+        // Never attach the error itself: it quotes the URL, whose path or query may contain a secret.
         const reason = timeoutSignal.aborted
           ? `no answer within ${timeoutMs / 1000} seconds`
-          : describeClientError(error).replace(/https?:[^\s)]*/g, "it");
+          : describeFetchError(error);
         const cause = timeoutSignal.aborted ? "noReply" : causeIn(CAUSES, error);
         if (cause === "rejected") throw new Error(`Cannot ${action}: ${address.origin} answered with invalid HTTP`);
-        if (!isDynamicUrl) throw unavailable(name, cause, `${address.origin} does not answer (${reason})`);
-        throw new Error(`Cannot ${action}: ${address.origin} does not answer (${reason})`);
+        const found = `${address.origin} does not answer (${reason})`;
+        const detail = redactedCause(error, describeFetchError);
+        if (!isDynamicUrl) throw withFailureCause(new BrokerUnavailable(name, found, detail), cause);
+        throw new Error(`Cannot ${action}: ${found}`, { cause: detail });
       }
       await response.body?.cancel().catch(() => {});
       if (response.ok) return;
@@ -113,6 +117,11 @@ export function webhookBroker(
       throw responseError(response, action, { broker: name, label: address.origin, pauses: !isDynamicUrl });
     },
   };
+}
+
+/** Formats an error without URLs, or the bare paths that a custom `fetch` may quote. */
+function describeFetchError(error: unknown): string {
+  return describeClientError(error).replace(/https?:[^\s)]*/g, "it").replace(/(?<=[\s"'(=])\/\S*[^\s"')]/g, "/...");
 }
 
 function ownHeaders(headers: Readonly<Record<string, string>> = {}): Headers {

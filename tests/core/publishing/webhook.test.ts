@@ -157,8 +157,7 @@ describe("publishing a webhook", () => {
     const ofMany: Error = await send(() => nowhere).then(() => assert.fail(), (error) => error);
     assert.ok(ofMany instanceof Error && !(ofMany instanceof BrokerUnavailable));
     for (const { message, cause } of [one, ofMany]) {
-      assert.doesNotMatch(message, /s3cret|hooks/);
-      assert.equal(cause, undefined);
+      assert.doesNotMatch(`${message} ${cause}`, /s3cret|hooks/);
     }
   });
 
