@@ -6,7 +6,7 @@ import { NoLongerNeeded } from "../errors.ts";
 import { logger } from "../util/log.ts";
 import { isFirstTime } from "../util/once.ts";
 import { isError, isPromise } from "../util/realm.ts";
-import { NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
+import { isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
 const log = logger(["receiver"]);
 
@@ -51,6 +51,16 @@ export function checkReturned(value: unknown, owner: object, handler: string): v
     what: `${handler} returned ${mistake}`,
     remedy: REMEDIES[mistake],
   });
+}
+
+/** Warns once if a batch handler's error cancels several deliveries, because it was probably meant for one. */
+export function warnOfCancelledBatch(error: unknown, size: number, owner: object, receiver: string): void {
+  if (size === 1 || !isThrown(error, NoLongerNeeded) || !isFirstTime(owner, `${receiver} cancelled a batch`)) return;
+  log.warn(
+    "receiver {receiver} threw NoLongerNeeded, which cancels all {size} deliveries of its batch. Call " +
+      "ctx.fail(index, new NoLongerNeeded(reason)) for each one that you mean to cancel",
+    { receiver, size },
+  );
 }
 
 /** Whether a returned value counts as thrown. Never throws. */

@@ -1,6 +1,6 @@
 import type { BatchContext } from "../../declaration/batch.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
-import { checkReturned } from "../../retry/handler_mistakes.ts";
+import { checkReturned, warnOfCancelledBatch } from "../../retry/handler_mistakes.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
 import type { Attempt, AttemptBatch } from "../attempt/attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
@@ -136,6 +136,7 @@ export class Batch implements AttemptBatch {
     } catch (error) {
       context.end();
       for (const result of results) result.reject(error);
+      warnOfCancelledBatch(error, attempts.length, core, first.delivery.receiverKey);
     }
   }
 }
