@@ -11,7 +11,7 @@ import postgres from "postgres4";
 import { cancelDeliveries, createOutbox, event, receiver, type Storage } from "../mod.ts";
 import { mysqlStorage } from "../src/storage/mysql/mod.ts";
 import { postgresStorage } from "../src/storage/postgres/mod.ts";
-import { libsqlStorage } from "../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../tests/support/databases.ts";
 import { startMysql } from "../tests/support/mysql_server.ts";
 import { startPostgres } from "../tests/support/postgres_server.ts";
@@ -64,7 +64,7 @@ async function open(
     createClient({ url: cleanup.use(temporaryFile()).url, timeout: 5000 }),
     (client) => client.close(),
   );
-  return { storage: libsqlStorage(client), run: (statement) => client.execute(statement) };
+  return { storage: libsqlStorage(queuedClient(client)), run: (statement) => client.execute(statement) };
 }
 
 async function measure(name: DatabaseName): Promise<void> {

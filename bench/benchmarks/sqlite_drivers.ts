@@ -1,6 +1,6 @@
 import { createClient } from "@libsql/client";
 import { createOutbox, deliverPending, event, fire, receiver, type Storage } from "@owed/outbox";
-import { libsqlStorage } from "@owed/outbox/libsql";
+import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
 import { sqliteStorage } from "@owed/outbox/sqlite";
 import { builtinDrivers } from "../../tests/suite/storage/open_builtin_sqlite.ts";
 import { temporaryFile } from "../../tests/support/databases.ts";
@@ -16,7 +16,7 @@ drivers.set("libSQL", async (path) => {
   // One connection, so that the pragmas apply to every statement.
   const client = createClient({ url: `file:${path}`, concurrency: 1 });
   await client.executeMultiple(PRAGMAS);
-  return libsqlStorage(() => client);
+  return libsqlStorage(() => queuedClient(client));
 });
 for (const { name, connect } of builtinDrivers) {
   drivers.set(name, (path) =>

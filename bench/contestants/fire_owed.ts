@@ -1,7 +1,7 @@
 import { type Client, createClient, type Transaction } from "@libsql/client";
 import postgres, { type Sql, type TransactionSql } from "postgres4";
 import { createOutbox, fire, receiver } from "../../mod.ts";
-import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../src/storage/sqlite/mod.ts";
 import { jobOf } from "../harness/job.ts";
 import { check } from "../harness/benchmark.ts";
 import { checkFired, type OpenProducer } from "./producer.ts";
@@ -48,7 +48,7 @@ async function countPostgres(url: string, receivers: number, sql: Sql, sent: () 
 /** Fires in outbox transactions, which hold the file's write lock. */
 export const firesOwedLibsql: OpenProducer = async (url, receivers) => {
   const sent = { statements: 0, calls: 0 };
-  const storage = libsqlStorage(() => counted(createClient({ url }), sent));
+  const storage = libsqlStorage(() => queuedClient(counted(createClient({ url }), sent)));
   const list = Array.from({ length: receivers }, (_, i) => receiver(Fired, `bench.receiver${i + 1}`, idle));
   const outbox = createOutbox({ storage, receivers: list });
   await storage.migrate();

@@ -12,7 +12,7 @@ import {
   type Settings,
   type Storage,
 } from "../../mod.ts";
-import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../src/storage/sqlite/mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { check, type Figures } from "../harness/benchmark.ts";
 import { type Job, jobOf } from "../harness/job.ts";
@@ -41,7 +41,7 @@ const isPostgres = (url: string) => url.startsWith("postgres:");
 
 /** Opens a storage that owns its connections (like a relay) or uses the caller's client (like a web process). */
 export function storageAt(url: string, client?: Sql): Storage<AnyClient> {
-  if (!isPostgres(url)) return libsqlStorage(() => createClient({ url }));
+  if (!isPostgres(url)) return libsqlStorage(() => queuedClient(createClient({ url })));
   return client ? postgresStorage(client) : postgresStorage((options) => postgres(url, { ...options, onnotice() {} }));
 }
 

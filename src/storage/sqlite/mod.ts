@@ -5,11 +5,14 @@
  * @example An outbox in a file
  * ```ts
  * import { createClient } from "@libsql/client";
- * import { libsqlStorage } from "@owed/outbox/libsql";
+ * import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
  *
- * const storage = libsqlStorage(() => createClient({ url: "file:shop.db", timeout: 5000 }));
+ * // Use this client for your own statements too.
+ * const client = queuedClient(createClient({ url: "file:shop.db", timeout: 5000 }));
+ * const storage = libsqlStorage(client);
  * await storage.migrate();
  * await storage.close();
+ * client.close();
  * ```
  *
  * @module
@@ -42,8 +45,9 @@ export interface LibsqlStorageOptions {
  * is switched to WAL mode on first use.
  *
  * SQLite allows one writer, so this process's writes go through one queue per file, and wait for other processes
- * without blocking the event loop. If your application also writes to the file, wrap its client in {@link
- * queuedClient}, so that those writes join the queue. Embedded replicas (`syncUrl`) are not supported.
+ * without blocking the event loop. Wrap every client of a file in {@link queuedClient}, so that your application's
+ * writes join the queue. Otherwise they can be lost, so the storage warns if its own client is not wrapped, even one
+ * from a factory. Embedded replicas (`syncUrl`) are not supported.
  *
  * @throws {TypeError} when the prefix is invalid, or `source` is neither a client nor a function
  *
@@ -69,8 +73,9 @@ export function libsqlStorage<Tx extends LibsqlTransaction>(
   const make = () => clientOf<Tx>(isFactory ? source() : source);
   const given = isFactory ? undefined : make();
   const makeClient = (lock: string) => {
-    const client = unqueued(given ?? make());
-    if (client.protocol === "file") return new LocalLibsql<Tx>(client, { lock, isShared: client === given });
+    const supplied = given ?? make();
+    const client = unqueued(supplied);
+    if (client.protocol === "file") return new LocalLibsql<Tx>(client, { lock, isUnqueued: client === supplied });
     return new RemoteLibsql<Tx>(client, isFactory ? { recreate: make } : {});
   };
   const database = new Database<Tx>(makeClient, { prefix, storage: "libSQL", address });

@@ -18,7 +18,7 @@ import {
 } from "../../../mod.ts";
 import { createDashboard } from "../../../src/dashboard/mod.ts";
 import { createHealthApp } from "../../../src/http/mod.ts";
-import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
 import { bullmqTasks } from "../../../src/tasks/bullmq.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -140,7 +140,7 @@ describe("a named outbox on SQLite", () => {
 describe("a record of outboxes", () => {
   it("is delivered and probed while one cannot start, which is served once it can", async () => {
     await using file = temporaryFile();
-    await using eu = open("eu", { storage: libsqlStorage(() => createClient({ url: file.url })) });
+    await using eu = open("eu", { storage: libsqlStorage(() => queuedClient(createClient({ url: file.url }))) });
     await using us = open("us");
     const stop = new AbortController();
     const health = createHealthApp({ eu, us }, { token: TOKEN, signal: stop.signal, timeout: { minutes: 1 } });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { createOutbox, fire, MigrationsMissing } from "../../../mod.ts";
-import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
 import { assertFired, resetOutbox } from "../../../src/testing/mod.ts";
 import { onOrder, order, OrderPlaced } from "../../suite/outbox/samples.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -13,7 +13,9 @@ it("resetOutbox asks for migrations, and then empties only the tables of its pre
   const { url } = stack.use(temporaryFile());
   const client = stack.adopt(createClient({ url, timeout: 5000 }), (client) => client.close());
   const open = (prefix: string) =>
-    stack.use(createOutbox({ storage: libsqlStorage(client, { prefix }), receivers: [onOrder("stock")] }));
+    stack.use(
+      createOutbox({ storage: libsqlStorage(queuedClient(client), { prefix }), receivers: [onOrder("stock")] }),
+    );
   const [shop, neighbour] = [open("Shop_"), open("Shop_eu_")];
   await assert.rejects(resetOutbox(shop), MigrationsMissing);
   for (const outbox of [shop, neighbour]) {

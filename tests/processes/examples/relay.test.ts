@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { RetryAfter } from "@owed/outbox";
-import { libsqlStorage } from "@owed/outbox/libsql";
+import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
 import { placeOrder } from "../../../examples/shop/orders.ts";
 import { outbox as shop } from "../../../examples/shop/outbox.ts";
 import { createTables } from "../../../examples/shop/schema.ts";
@@ -11,7 +11,7 @@ import { startProcess } from "../../support/processes.ts";
 
 it("a relay without an application delivers the shop's events", async () => {
   await using file = temporaryFile();
-  await using outbox = shop(libsqlStorage(() => createClient({ url: file.url })), {
+  await using outbox = shop(libsqlStorage(() => queuedClient(createClient({ url: file.url }))), {
     // The eager attempt defers the receipt to the relay, with no delay.
     mailer: { send: () => Promise.reject(new RetryAfter({ milliseconds: 0 })) },
   });

@@ -2,7 +2,7 @@ import { createClient } from "@libsql/client";
 import { createConnection, createPool } from "mysql2/promise";
 import postgres from "postgres";
 import type { Storage } from "@owed/outbox";
-import { libsqlStorage } from "@owed/outbox/libsql";
+import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
 import { mysqlStorage } from "@owed/outbox/mysql";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
@@ -15,7 +15,7 @@ export function openStorage(backend: Backend, url: string): Storage {
   if (backend === "mysql") return mysqlStorage((options) => createPool({ uri: url, ...options }));
   return backend === "postgres"
     ? postgresStorage((options) => postgres(url, options))
-    : libsqlStorage(() => createClient({ url }));
+    : libsqlStorage(() => queuedClient(createClient({ url })));
 }
 
 /** A temporary copy of the database that the release wrote, not yet migrated. */

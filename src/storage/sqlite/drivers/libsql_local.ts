@@ -19,6 +19,7 @@ import type {
 } from "./client.ts";
 import type { LibsqlClient, LibsqlResult, LibsqlStatement, LibsqlTransaction } from "./libsql.ts";
 import { borrowed, closeQuietly, copyOf, isTransaction, LibsqlOpenTransaction } from "./libsql_transaction.ts";
+import { isFirstTime } from "../../../util/once.ts";
 
 /** Takes the write lock in any database and changes nothing, at the cost of rewriting the header page. */
 const SCHEMALESS_LOCK = "savepoint owed_lock; pragma user_version = 0; rollback to owed_lock; release owed_lock";
@@ -35,23 +36,23 @@ const log = logger(["storage", "sqlite"]);
 export interface LocalLibsqlOptions {
   /** A statement that takes the write lock and changes nothing. */
   readonly lock?: string;
-  /** Whether the application also writes through this client directly. */
-  readonly isShared?: boolean;
+  /** Whether the client came without `queuedClient`, so that the application's writes may bypass the queue. */
+  readonly isUnqueued?: boolean;
 }
 
 /** The driver for `file:` and `:memory:` clients. Call `locate` before writing. */
 export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<Tx> {
   readonly #client: LibsqlClient<Tx>;
   readonly #lock: string;
-  #shouldWarn: boolean;
+  readonly #isUnqueued: boolean;
   #busyTimeoutMs = 0;
   /** False once the client turns out to be wrapped by code that defers its calls. */
   #isSynchronous = true;
 
-  constructor(client: LibsqlClient<Tx>, { lock = SCHEMALESS_LOCK, isShared = false }: LocalLibsqlOptions = {}) {
+  constructor(client: LibsqlClient<Tx>, { lock = SCHEMALESS_LOCK, isUnqueued = false }: LocalLibsqlOptions = {}) {
     this.#client = client;
     this.#lock = lock;
-    this.#shouldWarn = isShared;
+    this.#isUnqueued = isUnqueued;
   }
 
   get identity(): object {
@@ -64,11 +65,12 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
     const [busy] = await this.read({ sql: "pragma busy_timeout", args: [] });
     this.#busyTimeoutMs = Number(busy?.timeout ?? 0);
     if (typeof path !== "string" || path === "") return { kind: "memory" };
-    if (this.#busyTimeoutMs === 0 && this.#shouldWarn) {
-      this.#shouldWarn = false;
+    // Once per file, because several storages may share it.
+    if (this.#isUnqueued && isFirstTime(LocalLibsql, path)) {
       log.warn(
-        "the client of {path} has no timeout: after SQLITE_BUSY, @libsql/client can lose your application's writes; " +
-          "give createClient a timeout, such as 5000, and wrap the client in queuedClient()",
+        "the client of {path} is not queued: after SQLITE_BUSY, @libsql/client can lose your application's writes. " +
+          "Wrap every client of this file in queuedClient(), including your application's and your ORM's, and give " +
+          "each a timeout, such as 5000",
         { path },
       );
     }

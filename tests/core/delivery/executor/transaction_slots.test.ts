@@ -4,7 +4,7 @@ import { createClient } from "@libsql/client";
 import { createOutbox, deliverPending, event, fireAll, receiver } from "@owed/outbox";
 import { AttemptTimeouts } from "../../../../src/delivery/executor/attempt_timeouts.ts";
 import { TransactionBudget, TransactionSlots } from "../../../../src/delivery/executor/transaction_slots.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { waitFor } from "../../../support/wait_for.ts";
@@ -107,7 +107,7 @@ it("on libSQL, other writes overtake receivers that wait for a transaction", asy
     await gate.promise;
   });
   await using outbox = createOutbox({
-    storage: libsqlStorage(() => createClient({ url: file.url })),
+    storage: libsqlStorage(() => queuedClient(createClient({ url: file.url }))),
     receivers: [mail],
   });
   await outbox.storage.migrate();

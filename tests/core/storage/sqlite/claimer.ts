@@ -1,11 +1,11 @@
 /** A process that claims and settles until it has its share of the rows, and prints what it has claimed. Started by sharing.test.ts. */
 import { argv } from "node:process";
 import { createClient } from "@libsql/client";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 
 const [url, worker, share] = argv.slice(2) as [string, string, string];
-const storage = libsqlStorage(() => createClient({ url }));
+const storage = libsqlStorage(() => queuedClient(createClient({ url })));
 const receivers = ["a", "b", "c"].map((key) => ({ key, leaseMs: 60_000 }));
 console.log("ready");
 const claimed: string[] = [];

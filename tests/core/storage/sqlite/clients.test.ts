@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient, type Transaction } from "@libsql/client";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { takeTime } from "../../../support/wait_for.ts";
 
 describe("libSQL: clients", () => {
   it("the transaction's type is the driver's", async () => {
@@ -73,17 +74,40 @@ describe("libSQL: clients", () => {
     await assert.rejects(libsqlStorage((() => ({})) as never).health(), refusal);
   });
 
-  it("a caller's file client needs a busy timeout to avoid lost writes", async () => {
+  for (const source of ["client", "factory"]) {
+    it(`warns once of a file's ${source} without queuedClient, even with a timeout`, async () => {
+      await using given = new GivenFile();
+      const logs = await recordLogs();
+      const connect = () => given.client({ timeout: 5000 });
+      for (let n = 0; n < 2; n++) {
+        const storage = libsqlStorage(source === "client" ? connect() : connect);
+        await storage.migrate();
+        await storage.close();
+      }
+      assert.equal(logs.problems().length, 1);
+      assert.match(logs.problems()[0]!, /test\.db is not queued: .* every client of this file in queuedClient\(\)/);
+    });
+  }
+
+  it("with every client queued, a factory causes no warning and the application loses no write", async () => {
     await using given = new GivenFile();
     const logs = await recordLogs();
-    for (const timeout of [undefined, 5000]) {
-      const client = createClient({ url: given.file.url, ...(timeout === undefined ? {} : { timeout }) });
-      await libsqlStorage(client).pendingMigrations();
-      client.close();
-      const lines = logs.lines("warning", "storage");
-      assert.equal(lines.length, 1, lines.join("\n"));
-      assert.match(lines[0]!, /the client of .*test\.db has no timeout: .* give createClient a timeout/);
-    }
+    const connect = () => queuedClient(given.client({ timeout: 5000 }));
+    const [own, storage] = [connect(), libsqlStorage(connect)];
+    await own.execute("create table visits (n integer)");
+    const visit = () => own.execute("insert into visits values (1)");
+    const opened = Promise.withResolvers<void>();
+    await Promise.all([
+      opened.promise.then(visit),
+      storage.transaction(async () => {
+        opened.resolve();
+        await takeTime(20);
+      }),
+    ]);
+    await visit();
+    await storage.close();
+    assert.equal((await given.client().execute("select n from visits")).rows.length, 2);
+    assert.deepEqual(logs.problems(), []);
   });
 
   it("a file is in write-ahead mode from the first use", async () => {

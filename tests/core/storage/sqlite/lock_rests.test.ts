@@ -14,7 +14,7 @@ import {
 } from "../../../../mod.ts";
 import { sqliteStorage } from "../../../../src/storage/sqlite/builtin.ts";
 import { LockRests } from "../../../../src/storage/sqlite/connection/lock_rests.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
 import { range } from "../../../suite/storage/samples.ts";
@@ -47,7 +47,7 @@ class RecordedRests extends StoppedClock {
 }
 
 const drivers: Record<string, (path: string) => Storage> = {
-  "libSQL": (path) => libsqlStorage(() => createClient({ url: `file:${path}` })),
+  "libSQL": (path) => libsqlStorage(() => queuedClient(createClient({ url: `file:${path}` }))),
   "node:sqlite": (path) => sqliteStorage(() => new DatabaseSync(path)),
 };
 

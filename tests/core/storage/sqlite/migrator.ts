@@ -1,8 +1,8 @@
 /** Migrates and prints how many migrations it applied. Started by sharing.test.ts. */
 import { argv } from "node:process";
 import { createClient } from "@libsql/client";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 
-const storage = libsqlStorage(() => createClient({ url: argv[2]! }));
+const storage = libsqlStorage(() => queuedClient(createClient({ url: argv[2]! })));
 console.log(`applied ${(await storage.migrate()).length}`);
 await storage.close();

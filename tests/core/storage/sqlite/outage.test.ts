@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import { createOutbox, event, fireAll, type Outbox, receiver, runRelay } from "../../../../mod.ts";
 import { DatabaseUnreachable } from "../../../../src/errors.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { startProcess } from "../../../support/processes.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
@@ -15,7 +15,7 @@ const Fired = event<{ n: number }>("outage.fired");
 
 function outboxOn(given: GivenFile, ran: number[]): Outbox {
   return createOutbox({
-    storage: libsqlStorage(() => createClient({ url: given.file.url })),
+    storage: libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))),
     receivers: [receiver(Fired, "count", ({ n }) => void ran.push(n))],
     settings: { poll: { milliseconds: 50 } },
   });
@@ -135,7 +135,7 @@ describe("libSQL: losing the database", () => {
   it("detects a file replaced while idle before the next write", async () => {
     await using given = await GivenFile.migrated();
     await using other = await GivenFile.migrated();
-    const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
     await fire(storage, 3);
     move(given.file.path, `${given.file.path}.away`);
     move(other.file.path, given.file.path);
@@ -148,7 +148,7 @@ describe("libSQL: losing the database", () => {
   for (const how of ["renamed over", "deleted and made anew"] as const) {
     it(`a transaction whose file is ${how} while it is open is refused, and the next one is in the new file`, async () => {
       await using given = await GivenFile.migrated();
-      const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+      const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
       await fire(storage, 3);
       await assert.rejects(
         storage.transaction(async (tx) => {
@@ -177,7 +177,7 @@ describe("libSQL: losing the database", () => {
 
   it("a transaction whose file is deleted while it is open is refused", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
     const work = storage.transaction(async (tx) => {
       const doomed = anEvent();
       await storage.append(tx, [doomed], [aDelivery(doomed)]);
@@ -190,7 +190,7 @@ describe("libSQL: losing the database", () => {
 
   it("replacing the file during a receiver's transaction discards it as an outage", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
     await fire(storage);
     const [row] = await claim(storage);
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
@@ -203,7 +203,7 @@ describe("libSQL: losing the database", () => {
 
   it("queued writes go to the replacement file", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
     await fire(storage);
     const begun = Promise.withResolvers<void>();
     const end = Promise.withResolvers<void>();

@@ -2,7 +2,7 @@
 import process from "node:process";
 import { createClient } from "@libsql/client";
 import { consumer, createOutbox, event, handle, type Outbox, receiver } from "../../../../mod.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 
 export const Placed = event<{ email: string }>("order.placed", { private: ["email"] });
 
@@ -15,7 +15,7 @@ export function mailOutbox(name: string, url = ":memory:"): Outbox {
   const { LOG_ERROR_DETAILS: details } = process.env;
   return createOutbox({
     name,
-    storage: libsqlStorage(() => createClient({ url })),
+    storage: libsqlStorage(() => queuedClient(createClient({ url }))),
     receivers: [
       receiver(Placed, "mail", send, { maxAttempts: 1 }),
       ...process.env.ON_COMMIT ? [receiver(Placed, "notify", send, { mode: "on-commit" })] : [],

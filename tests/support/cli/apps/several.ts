@@ -2,13 +2,13 @@
 import process from "node:process";
 import { createClient } from "@libsql/client";
 import { createOutbox, event, receiver } from "../../../../mod.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 
 export const Placed = event<{ id: number }>("order.placed");
 const receivers = [receiver(Placed, "mail", () => {})];
 
 export const make = (name: string, url = ":memory:") =>
-  createOutbox({ name, storage: libsqlStorage(() => createClient({ url })), receivers });
+  createOutbox({ name, storage: libsqlStorage(() => queuedClient(createClient({ url }))), receivers });
 
 export const outboxes = {
   eu: make("eu", process.env.EU_URL),
