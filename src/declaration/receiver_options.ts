@@ -56,7 +56,10 @@ export interface ReceiverOptions<Payload = any> {
    * locks remain until the server detects the dead connection. Default: the outbox's setting.
    */
   readonly timeout?: Duration | null;
-  /** Attempts delivery in the firing process right after commit, with the relay as fallback. Default false. */
+  /**
+   * Attempts delivery in the firing process right after commit, with the relay as fallback. With `ordered`, an event
+   * whose key has an earlier delivery owed or running waits for the relay or the next pass. Default false.
+   */
   readonly eager?: boolean;
   /** The lane it runs in. Give slow work its own lane so it does not delay other receivers. Default `"default"`. */
   readonly lane?: string;
@@ -125,8 +128,10 @@ export interface ReceiverOptions<Payload = any> {
    */
   readonly circuitBreaker?: boolean;
   /**
-   * Called after each failure is recorded. Runs outside the receiver's transaction, so its writes are not rolled back.
-   * Errors it throws are logged.
+   * Called after a failure of the handler is recorded, and when a delivery dies of `maxLapses`. Not called for other
+   * deliveries that die before their handler runs, such as those whose payload the schema rejects.
+   *
+   * Runs outside the receiver's transaction, so its writes are not rolled back. Errors it throws are logged.
    */
   readonly onFailure?: (failure: DeliveryFailure) => unknown;
 }

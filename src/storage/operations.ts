@@ -324,7 +324,7 @@ export interface StorageOperations {
    */
   cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]>;
   /**
-   * Cancels owed rows that are not running: pending, failed, released, or under a lapsed lease. Skips locked rows
+   * Cancels owed rows that are not claimed: pending, failed, released, or under a lapsed lease. Skips locked rows
    * without waiting. Stores `reason` in `last_error`. A late outcome for a lapsed claim is reported as lost.
    *
    * @returns the ids of the rows that were cancelled

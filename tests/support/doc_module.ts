@@ -4,9 +4,15 @@ import { examples } from "./doc_examples.ts";
 import { root } from "./doc_pages.ts";
 import { readText } from "./source_files.ts";
 
-/** Saves a page's first TypeScript block as a module that imports this checkout. Disposal removes its folder. */
-export function writeExample(page: string): Disposable & { readonly folder: string; readonly path: string } {
-  const { code } = examples().find(({ title }) => title.startsWith(`${page}:`))!;
+/**
+ * Saves a page's first TypeScript block, or the first under `heading`, as a module that imports this checkout. Disposal
+ * removes its folder.
+ */
+export function writeExample(
+  page: string,
+  heading = "",
+): Disposable & { readonly folder: string; readonly path: string } {
+  const { code } = examples().find(({ title }) => title.startsWith(`${page}:`) && title.endsWith(heading))!;
   const { exports } = JSON.parse(readText("deno.json"));
   const folder = mkdtempSync(join(root, "tests/.examples-"));
   const path = join(folder, "example.ts");

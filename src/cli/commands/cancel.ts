@@ -44,8 +44,8 @@ const parser = object({
 
 /** `owed cancel [APP] --reason TEXT`. */
 export const cancel: Command = defineCommand("cancel", parser, {
-  brief: message`Cancel deliveries that are owed and not running.`,
-  description: message`Cancels pending, failed, released and lapsed deliveries; skips running and settled ones. At \
+  brief: message`Cancel deliveries that are owed and not claimed.`,
+  description: message`Cancels pending, failed, released and lapsed deliveries; skips claimed and settled ones. At \
 least one filter is required, and all must match. Use replay to undo, and dismiss for dead or orphaned deliveries.`,
   footer: exampleFooter(
     [

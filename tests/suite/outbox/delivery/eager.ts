@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { deliverPending, fire } from "../../../../mod.ts";
+import { deliverPending, event, fire, receiver } from "../../../../mod.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";
@@ -20,6 +20,27 @@ export const eagerCases: Cases = {
     });
     assert.deepEqual(seen, [1]);
     assert.deepEqual(await given.outcomes(), ["notify succeeded 1", "stock pending 0"]);
+  },
+
+  "leave an ordered key to the next pass once an event has had to wait": async (given) => {
+    const Keyed = event<{ n: number }>("keyed", { key: () => "one" });
+    const [started, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const seen: number[] = [];
+    const outbox = given.outbox([receiver(Keyed, "project", async ({ n }) => {
+      started.resolve();
+      await released.promise;
+      seen.push(n);
+    }, { ...eager, ordered: true })]);
+    const first = given.fire(outbox, Keyed({ n: 1 }));
+    await started.promise;
+    await given.fire(outbox, Keyed({ n: 2 }));
+    released.resolve();
+    await first;
+    await given.fire(outbox, Keyed({ n: 3 }));
+    assert.deepEqual(seen, [1]);
+    await deliverPending(outbox);
+    await given.fire(outbox, Keyed({ n: 4 }));
+    assert.deepEqual(seen, [1, 2, 3, 4]);
   },
 
   "are retried by the relay after a failure": async (given) => {
