@@ -9,6 +9,7 @@ import type { RequeueDeadOptions } from "../operations/recover/requeue.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "./ids.ts";
 import {
   appArgument,
+  definedOptions,
   dryRunOption,
   fingerprint,
   integerOption,
@@ -65,7 +66,7 @@ export function reasonOption(): Parser<"sync", string, unknown> {
 export async function selectionOf(outbox: Outbox, args: Omit<BulkArguments, "rate">): Promise<RequeueDeadOptions> {
   const { target, fingerprint, limit } = args;
   const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(outbox, args.deliveryIds);
-  return { receivers: nonEmpty(args.receivers), target, deliveryIds, fingerprint, limit };
+  return definedOptions({ receivers: nonEmpty(args.receivers), target, deliveryIds, fingerprint, limit });
 }
 
 /** Whether the options select the deliveries of every receiver. */

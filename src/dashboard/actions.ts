@@ -147,7 +147,13 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     selectors: [...DELIVERY_SELECTORS, "fingerprint", "since"],
     async run(context, options) {
       const { outbox, fields } = context;
-      const selected = { ...deliveriesOf(fields), fingerprint: fields.fingerprint, since: periodOf(context).since };
+      const { fingerprint } = fields;
+      const { since } = periodOf(context);
+      const selected = {
+        ...deliveriesOf(fields),
+        ...fingerprint !== undefined && { fingerprint },
+        ...since && { since },
+      };
       return { count: (await replayDeliveries(outbox, { ...selected, status: "cancelled", ...options })).reopened };
     },
   },

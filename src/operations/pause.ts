@@ -12,6 +12,7 @@ import { rejectUnknownOptions, requireFlag, requireName } from "../util/validati
 import { requireTarget } from "./shared/filters.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { owedCommand } from "../util/command_line.ts";
+import { warnOfUndefinedFilters } from "./shared/undefined_filters.ts";
 
 const MAX_REASON_LENGTH = 1_000;
 
@@ -103,6 +104,7 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
   const core = coreOf(outbox, "pause");
   rejectUnknownOptions(options, ["reason", "actor", "for", "until", "dryRun", "signal"], "pause");
   const subject = subjectOf(target, "pause");
+  warnOfUndefinedFilters(core, "pause", target);
   const receivers = declaredReceivers(core, subject, "pause");
   const { reason = "", actor } = options;
   if (typeof reason !== "string" || reason.length > MAX_REASON_LENGTH) {
@@ -157,6 +159,7 @@ export async function resume(outbox: Outbox, target: PauseTarget, options: Resum
   const core = coreOf(outbox, "resume");
   rejectUnknownOptions(options, ["dryRun", "signal"], "resume");
   const subject = subjectOf(target, "resume");
+  warnOfUndefinedFilters(core, "resume", target);
   let receivers: readonly string[] = [];
   const record = await update(core, subject, "resume", options, (previous, nowMs) => {
     receivers = previous ? affectedBy(pauseOf(core, previous)) : declaredReceivers(core, subject, "resume");

@@ -11,7 +11,16 @@ import { timeOfId } from "../../util/uuid.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
-import { appArgument, dryRunOption, integerOption, jsonOption, nameValue, nonEmpty, yesOption } from "../options.ts";
+import {
+  appArgument,
+  definedOptions,
+  dryRunOption,
+  integerOption,
+  jsonOption,
+  nameValue,
+  nonEmpty,
+  yesOption,
+} from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
 import { requireKnown } from "../unknown.ts";
@@ -63,8 +72,7 @@ async function execute(args: Arguments): Promise<number> {
     const { outbox, label } = app;
     await requireKnown(app, [receiver], "backfill");
     const options = {
-      ...period,
-      events: selectedNames(outbox, args),
+      ...definedOptions({ ...period, events: selectedNames(outbox, args) }),
       maxBacklog,
       rate,
       includeSuppressed,

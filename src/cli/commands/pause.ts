@@ -20,7 +20,7 @@ import { parseTimestamp } from "../../util/instant.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import type { App } from "../open_app.ts";
-import { appArgument, dryRunOption, durationOption, jsonOption, wordOption } from "../options.ts";
+import { appArgument, definedOptions, dryRunOption, durationOption, jsonOption, wordOption } from "../options.ts";
 import { pluralize } from "../output.ts";
 import { requireKnown } from "../unknown.ts";
 
@@ -128,7 +128,7 @@ function targetOf(
   if (target !== undefined && receiver === undefined) {
     throw new UsageError(`Cannot ${what}: --target needs --receiver KEY`);
   }
-  if (receiver !== undefined && lane === undefined) return { receiver, target };
+  if (receiver !== undefined && lane === undefined) return { receiver, ...definedOptions({ target }) };
   if (lane !== undefined && receiver === undefined) return { lane };
   throw new UsageError(`Cannot ${what}: pass either --receiver KEY or --lane NAME`);
 }

@@ -16,6 +16,7 @@ import { previewReplayDeliveries, replayDeliveries } from "../../operations/reco
 import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/recover/skipped.ts";
 import {
   appArgument,
+  definedOptions,
   dryRunOption,
   fingerprint,
   jsonOption,
@@ -117,7 +118,7 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     await requireKnown(app, args.receivers, "replay to");
     const receivers = nonEmpty(args.receivers);
     const selection = byDelivery ? await ofDeliveries(outbox, args) : ofEvents(outbox, eventIds);
-    const options = { receivers, target, dryRun, respectDue };
+    const options = { ...definedOptions({ receivers, target }), dryRun, respectDue };
     const { unknown, code } = await warnUnknownIds(app, selection.ids);
     const { early, ...unmatched } = await selection.inspect(options);
     for (const key of respectDue ? [] : early) {
@@ -173,7 +174,7 @@ async function ofDeliveries(
   { status, fingerprint, since, deliveryIds: named }: Omit<InferValue<typeof parser>, "app">,
 ): Promise<Selection> {
   const deliveryIds = named.length === 0 ? undefined : await deliveryIdsOf(outbox, named);
-  const filters = { status, fingerprint, since, deliveryIds };
+  const filters = definedOptions({ status, fingerprint, since, deliveryIds });
   return {
     ids: { deliveryIds: deliveryIds ?? [] },
     inspect: (options) => previewReplayDeliveries(outbox, { ...options, ...filters }),

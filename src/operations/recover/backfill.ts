@@ -13,6 +13,7 @@ import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanPages } from "../s
 import { cursorOf, scanInWriteOrder, type ScanStart, startAfter } from "./write_order_scan.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 import { requireCanChange } from "../shared/filters.ts";
+import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -103,6 +104,7 @@ export async function backfill(
   const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
   const { range, match } = resolvePeriod(period, "asc", OPERATION);
   requireCanChange(core, options, OPERATION);
+  warnOfUndefinedFilters(core, OPERATION, options);
   return await new BackfillRun(core, receiver, options).run(range, { ...match, names });
 }
 

@@ -6,6 +6,7 @@ import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { requireCanChange, requireDeliveryIds, requireLimit, requireTarget } from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
 import { scopeOf } from "../shared/preview.ts";
+import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 interface BulkOptions {
   readonly target?: string | undefined;
@@ -55,6 +56,7 @@ export async function changeInBatches<Row extends { readonly id: string }>(
 ): Promise<number> {
   const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
   requireCanChange(core, options, operation);
+  warnOfUndefinedFilters(core, operation, options);
   const { record } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   const change = async (batch: readonly Row[]): Promise<number> => {

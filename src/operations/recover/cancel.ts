@@ -25,6 +25,7 @@ import { INTAKE_KEY } from "../../storage/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { logger } from "../../util/log.ts";
 import { isFirstTime } from "../../util/once.ts";
+import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 const log = logger(["operations"]);
 
@@ -86,9 +87,11 @@ const OPTIONS = [
 const PAGE_IDS = 100_000;
 
 /**
- * Cancels pending, failed, released and lapsed deliveries, storing the reason as their last error. Skips running and
- * settled ones. A worker whose lease lapsed can no longer record its outcome. Use `replayDeliveries` to undo, and
- * `dismissDeliveries` for dead or orphaned ones.
+ * Cancels pending, failed, released and lapsed deliveries, storing the reason as their last error. Skips settled
+ * and claimed ones, even if they have not started. A worker whose lease lapsed can no longer record its outcome. Use
+ * `replayDeliveries` to undo, and `dismissDeliveries` for dead or orphaned ones.
+ *
+ * A filter that is `undefined` matches everything and logs a warning, except for `key`, which throws.
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
@@ -118,6 +121,7 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
   try {
     const { core, within } = deliveryTarget(into, OPERATION);
     const filter = filterOf(options);
+    warnOfUndefinedFilters(core, OPERATION, options);
     // A storage written before targets could be selected would ignore the filter, and cancel every target.
     if (filter.target !== undefined && !isSupported(core.storage.targets.count)) {
       throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);

@@ -7,6 +7,7 @@ import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, pagesOf, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
+import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 /** Filters for inbox messages. An omitted filter matches everything. */
 export interface MessageSelection {
@@ -74,6 +75,7 @@ export async function changeAll<Row extends MessageRow>(
   requireLimit(options.limit);
   requireFlag(options.dryRun, what, "dryRun");
   rejectSelfDeadlock(core, what);
+  warnOfUndefinedFilters(core, what, options);
   await warnOfUnknownConsumers(core, what, filter.consumers);
   let done = 0;
   if (limit === 0) return done;

@@ -13,6 +13,7 @@ import { requireEventId } from "../../util/uuid.ts";
 import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
 import { BATCH_ROWS, requireCanChange, requireTarget } from "../shared/filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
+import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 const log = logger(["firing"]);
 
@@ -117,6 +118,7 @@ export function requireReplayOptions(core: Core, options: ReplayEventsOptions, o
   requireTarget(options.target, operation);
   requireFlag(options.respectDue, operation, "respectDue");
   requireCanChange(core, options, operation);
+  warnOfUndefinedFilters(core, operation, options);
 }
 
 /** Replays events with validated options. */

@@ -9,6 +9,30 @@ import { places } from "../../support/cli/shop.ts";
 
 for (const [name, open] of Object.entries(places)) {
   describe(`commands for one target on ${name}`, () => {
+    it("cause no warning of an undefined filter or unqueued client when the target is left out", async () => {
+      await using place = await open();
+      const { storage } = await openStorage(place.url);
+      await storage.migrate();
+      await using outbox = bind(storage);
+      const [eventId] = await outbox.transaction((tx) => fireAll(tx, [Placed({ n: 1 })]));
+      await using host = commandHost({ DATABASE_URL: place.url, OWED_LOG: "warning" });
+      const lines = [
+        "cancel --receiver hooks --reason test --yes",
+        "replay --status cancelled --yes",
+        `replay ${eventId} --yes`,
+        "retry --yes",
+        "requeue --yes",
+        "backfill --receiver hooks --yes",
+        "pause --receiver hooks",
+        "resume --receiver hooks",
+      ];
+      for (const line of lines) {
+        const { code, stderr } = await host.relay(line.split(" ").toSpliced(1, 0, app("customers")));
+        assert.equal(code, 0, stderr);
+        assert.doesNotMatch(stderr, /is undefined|queuedClient/, line);
+      }
+    });
+
     it("retry, cancel and replay its deliveries, and no others", async () => {
       await using place = await open();
       const { storage } = await openStorage(place.url);

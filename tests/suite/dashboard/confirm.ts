@@ -20,6 +20,7 @@ import { Preview, scopeOf } from "../../../src/operations/shared/preview.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
+import { recordLogs } from "../outbox/logs.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const place = (outbox: Outbox, length: number) => fireAll(outbox, Array.from({ length }, () => Placed({ id: "a" })));
@@ -42,6 +43,18 @@ export function confirmTests(backend: Backend): void {
       await replayEvents(shop.outbox, [first!]);
       assert.match(await submit(), /Cancelled 1 delivery\. 2 deliveries had already changed/);
       assert.deepEqual(await statuses(shop.outbox), ["pending", "succeeded", "cancelled", "pending"]);
+    });
+
+    it("passes no undefined filter", async () => {
+      await using shop = await openShop(backend, [mail]);
+      await place(shop.outbox, 1);
+      const logs = await recordLogs();
+      for (const action of ["cancel", "restore", "pause", "resume"]) {
+        const submit = await openForm(shop.outbox, `${action}&receiver=mail`);
+        await submit();
+      }
+      for (const action of ["retry", "requeue"]) await shop.read(`${action}&receiver=mail`);
+      assert.deepEqual(logs.problems(), []);
     });
 
     it("cancels the same rows when submitted twice at once", async () => {

@@ -40,6 +40,7 @@ import { orderCases } from "./delivery/order.ts";
 import { handOverCases } from "./delivery/hand_over.ts";
 import { orderedCases } from "./delivery/ordered.ts";
 import { handlerMistakeCases } from "./retry/handler_mistakes.ts";
+import { undefinedFilterCases } from "./operations/undefined_filters.ts";
 import { unknownNameCases } from "./operations/unknown_names.ts";
 import { lateFailureCases } from "./maintenance/late_failures.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
@@ -219,6 +220,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   resetOutbox: resetCases,
   "the relay": relayCases,
   "mistakes in handlers": handlerMistakeCases,
+  "undefined filters": undefinedFilterCases,
   "unknown names": unknownNameCases,
   pruneEvents: pruneCases,
   "the steps of a prune": pruneStepCases,
