@@ -106,7 +106,7 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
 /** Validated options of {@linkcode deliverDue}. */
 export interface DueRequest extends DeliveryPipelineOptions {
   readonly limit: number;
-  /** Stops after one claim. */
+  /** Stops after one claim; but see `replaceReleasedRows`. */
   readonly once: boolean;
   /** How long a row may wait for a process that can run it. */
   readonly orphanAfterMs: number;
@@ -139,19 +139,17 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
   if (!within) await assignOrderKeys(core);
   if (!stop?.aborted) await pipeline.pauses.reload();
   let emptyClaims = 0;
-  let size = limit;
   while (!stop?.aborted && !completer.hasFailed) {
     const holdsSuspects = pipeline.admission.suspectTurns.isHolding;
-    const { plan, ...due } = await pipeline.claim(size);
+    const { plan, ...due } = await pipeline.claim(limit);
     let claim: ClaimResult = due;
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
     await pipeline.deliver(claim, { signal: stop });
     if (once) {
-      // An open circuit gives its claimed rows back. They are replaced, or the call could make no probe.
-      size = limit - pipeline.admission.served.reduce((sum, { ended }) => sum + ended, 0);
-      if (!pipeline.admission.windows.hasOpened || size <= 0 || claim.rows.length === 0) break;
+      await replaceReleasedRows(pipeline, claim.rows.length, stop);
+      break;
     }
     if (claim.rows.length > 0 || holdsSuspects) emptyClaims = 0;
     // A claim can miss a row that another worker releases at the same moment.
@@ -160,6 +158,21 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     ) break;
   }
   return completer.counts;
+}
+
+/**
+ * When a `circuitBreaker` opens, its receiver's claimed rows are released so that the next claim can choose a probe. A
+ * call with a single claim would never make that probe, so it goes on until it has run as many rows as it `claimed`.
+ */
+async function replaceReleasedRows(pipeline: DeliveryPipeline, claimed: number, stop?: AbortSignal): Promise<void> {
+  const { served, windows: { openedReceivers } } = pipeline.admission;
+  while (openedReceivers.size > 0 && !stop?.aborted && !pipeline.completer.hasFailed) {
+    const left = claimed - served.reduce((sum, { ended }) => sum + ended, 0);
+    if (left <= 0) return;
+    const claim = await pipeline.claim(left, false, openedReceivers);
+    if (claim.rows.length === 0) return;
+    await pipeline.deliver(claim, { signal: stop });
+  }
 }
 
 interface Deadline extends Disposable {

@@ -174,7 +174,7 @@ export class DeliveryPipeline implements Disposable {
       freeSlot: (attempt) => this.scheduler.freeSlot(attempt),
       handOver: (attempt) => this.#options.handOver && this.handOver.pass(attempt),
       onSettled: (attempt) => {
-        if (this.#options.isSinglePass) suspensions.limitDatabaseOutages(attempt);
+        if (this.#options.isSinglePass) suspensions.limitOutages(attempt);
         settle(attempt);
         deliveryStateOf(this.#core).settledAttempts++;
         if (fetcher.onSettled(attempt)) onClaimable();
@@ -195,10 +195,12 @@ export class DeliveryPipeline implements Disposable {
    * Plans and claims up to `size` due rows.
    *
    * @param claimsAhead see `planClaims`
+   * @param only limits the claim to these receivers
    */
   async claim(
     size: number,
     claimsAhead: boolean = false,
+    only?: ReadonlySet<string>,
   ): Promise<AdmittedClaim & { readonly plan: readonly PlannedClaim[] }> {
     const { admission } = this;
     const now = performance.now();
@@ -206,7 +208,7 @@ export class DeliveryPipeline implements Disposable {
     const refreshing = this.pauses.refreshForClaim();
     if (refreshing) await this.#claims.follow(refreshing);
     const limit = Math.min(size, admission.claimLimitAfterLapse);
-    const plan = planClaims(admission, limit, claimsAhead);
+    const plan = planClaims(admission, limit, claimsAhead, only);
     const fetched = await this.#claims.follow(this.fetcher.fetch(plan, limit));
     this.#claimingSince = undefined;
     const claim = await this.#admit(fetched);

@@ -271,10 +271,11 @@ export function resolveAmbiguity(
 export function mayBeOutage(error: unknown, context: RetryContext, evidence: Evidence, isDegraded: boolean): boolean {
   const isLast = context.attempt >= context.maxAttempts;
   if (isRequestedRetry(error)) {
-    // Handlers also poll with `RetryAfter`, and rely on `maxAttempts` to stop. The other deliveries then succeed after
-    // failing, as they do after an outage. But in an outage, this one would have been spared before.
+    if (!isLast) return false;
+    // Handlers also poll with `RetryAfter`, and rely on `maxAttempts` to stop. So to be spared for the first time, it
+    // needs clear signs of an outage: many deliveries are failing, and their retries do not succeed.
     const wasSpared = evidence.failures > context.attempt;
-    if (!isLast || (evidence.hasAcceptedOthers && evidence.isIntermittent && !wasSpared)) return false;
+    if (!wasSpared) return isDegraded && !evidence.isIntermittent;
   }
   return !pointsToDelivery(evidence) || (isLast && isDegraded);
 }

@@ -7,8 +7,8 @@ const WINDOW = 200;
 const MIN_FAILURES = 5;
 /** Each earlier failure in the window makes a run of failures less surprising, so the run must be this much longer. */
 const FAILURES_PER_EARLIER_FAILURE = 3;
-/** Bounds the time that one `deliverPending` call spends on a destination that is down. */
-const MAX_PROBES_PER_PASS = 20;
+/** Bounds the probes of one `deliverPending` call, because its other receivers wait for each of them. */
+const PASS_LIMITS = { probes: 20, ms: 5000 };
 /** One in so many of a relay's probes takes the oldest delivery, in case the newest ones are the bad events. */
 const OLDEST_PROBE_INTERVAL = 3;
 
@@ -19,7 +19,9 @@ interface Window {
   readonly failedCalls: WeakSet<object>;
   readonly succeededCalls: WeakSet<object>;
   isOpen: boolean;
+  /** How many probes have failed since it opened, and how long they ran in all. */
   failedProbes: number;
+  probesMs: number;
 }
 
 /**
@@ -31,8 +33,8 @@ interface Window {
  * run of bad events to be a false alarm, the next alarm needs a run four times as long.
  */
 export class CallWindows {
-  /** Whether any circuit has opened. */
-  hasOpened = false;
+  /** The keys of the receivers for which a circuit has ever opened. */
+  readonly openedReceivers: Set<string> = new Set();
   readonly #isSinglePass: boolean;
   /** Only the destinations with a failure in their window. */
   readonly #windows = new Map<string, Window>();
@@ -47,25 +49,36 @@ export class CallWindows {
     if (window === undefined) return;
     window.isOpen = false;
     window.failedProbes = 0;
+    window.probesMs = 0;
     if (window.succeededCalls.has(call)) return;
     window.succeededCalls.add(call);
     append(window.calls, false);
     if (!window.calls.includes(true)) this.#windows.delete(destinationOf(delivery));
   }
 
-  /** `call` is the attempt, or its batch. */
-  onFailed(delivery: ClaimedDelivery, call: object, isProbe: boolean): void {
+  /** `call` is the attempt, or its batch. If it was a probe, `probeMs` is how long it ran. */
+  onFailed(delivery: ClaimedDelivery, call: object, probeMs: number | undefined): void {
     const window: Window = this.#find(delivery) ??
-      { calls: [], failedCalls: new WeakSet(), succeededCalls: new WeakSet(), isOpen: false, failedProbes: 0 };
+      {
+        calls: [],
+        failedCalls: new WeakSet(),
+        succeededCalls: new WeakSet(),
+        isOpen: false,
+        failedProbes: 0,
+        probesMs: 0,
+      };
     setBounded(this.#windows, destinationOf(delivery), window, MAX_TARGETS);
-    if (window.isOpen && isProbe) window.failedProbes++;
+    if (window.isOpen && probeMs !== undefined) {
+      window.failedProbes++;
+      window.probesMs += probeMs;
+    }
     if (window.isOpen || window.failedCalls.has(call)) return;
     window.failedCalls.add(call);
     append(window.calls, true);
     const inARow = failuresInARow(window);
     const earlier = window.calls.filter((hasFailed) => hasFailed).length - inARow;
     window.isOpen = inARow >= MIN_FAILURES + FAILURES_PER_EARLIER_FAILURE * earlier;
-    this.hasOpened ||= window.isOpen;
+    if (window.isOpen) this.openedReceivers.add(delivery.receiverKey);
   }
 
   isOpen(delivery: ClaimedDelivery): boolean {
@@ -84,7 +97,9 @@ export class CallWindows {
   probesAtOnce(delivery: ClaimedDelivery): boolean {
     const window = this.#find(delivery);
     if (!window?.isOpen) return true;
-    return window.failedProbes < (this.#isSinglePass ? Math.min(failuresInARow(window), MAX_PROBES_PER_PASS) : 1);
+    const { failedProbes, probesMs } = window;
+    if (!this.#isSinglePass) return failedProbes === 0;
+    return failedProbes < Math.min(failuresInARow(window), PASS_LIMITS.probes) && probesMs < PASS_LIMITS.ms;
   }
 
   /** Whether the circuit is open, and its next probe should be the newest delivery. */

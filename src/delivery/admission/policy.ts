@@ -78,8 +78,14 @@ interface Group {
  *
  * @param claimsAhead whether handlers keep up with claims, so that rows may be claimed while earlier ones are still
  *   queued
+ * @param only limits the plan to these receivers
  */
-export function planClaims(admission: Admission, size: number, claimsAhead: boolean = false): PlannedClaim[] {
+export function planClaims(
+  admission: Admission,
+  size: number,
+  claimsAhead: boolean = false,
+  only?: ReadonlySet<string>,
+): PlannedClaim[] {
   const groups = new Map<unknown, Group>();
   const add = (groupKey: unknown, state: ReceiverState, limit: number, budget?: unknown): void => {
     const group = groups.get(groupKey) ?? { states: [], limit, budget };
@@ -89,6 +95,7 @@ export function planClaims(admission: Admission, size: number, claimsAhead: bool
   };
   const backlogged: ReceiverState[] = [];
   for (const state of contendersOf(admission, claimsAhead)) {
+    if (only && !only.has(state.key)) continue;
     const { pool, circuit } = state;
     const allowance = admission.allowanceOf(state);
     const room = allowance === 0 || startableRows(admission, state) === 0

@@ -52,7 +52,8 @@ export class RecentDeliveries {
 
   /** Takes the number of the destination's failing deliveries from the database. */
   onCounted(delivery: ClaimedDelivery, failing: number): void {
-    this.#windowOf(delivery).isDegraded = failing >= DEGRADED_AT;
+    const window = this.#windowOf(delivery);
+    window.isDegraded = Math.max(failing, window.failing.size) >= DEGRADED_AT;
   }
 
   #windowOf(delivery: ClaimedDelivery): Window {

@@ -12,12 +12,13 @@ import {
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
+import type { ClaimedDelivery } from "../../storage/records.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
-import { isFirstTry } from "../admission/call_windows.ts";
+import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import type { DeliveryState } from "../state.ts";
@@ -30,6 +31,8 @@ const log = logger(["delivery"]);
 
 /** How often a single pass runs a delivery that the database keeps failing. */
 const MAX_OUTAGES_PER_PASS = 5;
+/** How many uncounted failures a single pass repeats for a destination with `circuitBreaker`. */
+const MAX_REPEATS_PER_PASS = 5;
 
 /** The cause that a relay reports while a receiver's ordinary errors keep its circuit open. */
 export const CIRCUIT_OPEN = "circuit breaker open";
@@ -49,8 +52,9 @@ export class Suspensions {
   readonly #breaker: CircuitBreaker | undefined;
   readonly #ambiguous: AmbiguousFailures;
   readonly #recent: RecentDeliveries;
-  /** How often the database has failed each delivery. Kept only in a single pass. */
+  /** How often each delivery has met an outage, or what may be one. Kept only in a single pass. */
   readonly #outagesById = new Map<string, number>();
+  readonly #repeatsByDestination = new Map<string, number>();
   readonly #logThrottle = new LogThrottle();
 
   /** `onEndedEarly` is called when an operator's retry allows a probe. */
@@ -121,10 +125,10 @@ export class Suspensions {
     this.#recent.onExecuted(delivery, false);
     attempt.mayBeOutage = mayBeOutage(error, retry, evidence, this.#recent.isDegraded(delivery));
     // A delivery whose errors have used an attempt is probably a bad event, and must not open a quiet receiver's
-    // circuit. A single pass counts its retries anyway: if they are slow, they keep coming due, and it would never end.
-    const isSuspect = delivery.attempts > 0 && !isRequestedRetry(error);
-    if (attempt.mayBeOutage && (!isSuspect || isOpen || isSinglePass)) {
-      windows.onFailed(delivery, attempt.batch ?? attempt, attempt.probes !== undefined);
+    // circuit. A single pass counts its retries anyway, or in an outage it would call every one of them.
+    const isLikelyBad = delivery.attempts > 0 && !isRequestedRetry(error);
+    if (attempt.mayBeOutage && (!isLikelyBad || isOpen || isSinglePass)) {
+      windows.onFailed(delivery, attempt.batch ?? attempt, attempt.probes && performance.now() - attempt.startedAt!);
     }
   }
 
@@ -151,11 +155,18 @@ export class Suspensions {
    * An outage uses no attempt, so its deliveries keep coming due, and a single pass might never end. This leaves the
    * receiver, or its target, to the next pass.
    */
-  limitDatabaseOutages({ outcome, delivery }: Attempt): void {
-    if (outcome?.kind !== "databaseOutage") return;
-    const outages = (this.#outagesById.get(delivery.fence.id) ?? 0) + 1;
-    this.#outagesById.set(delivery.fence.id, outages);
-    if (outages < MAX_OUTAGES_PER_PASS) return;
+  limitOutages({ outcome, delivery, mayBeOutage, evidence, probes }: Attempt): void {
+    if (outcome?.kind === "databaseOutage") {
+      if (increment(this.#outagesById, delivery.fence.id) >= MAX_OUTAGES_PER_PASS) this.#leaveToNextPass(delivery);
+    } else if (mayBeOutage && increment(this.#outagesById, delivery.fence.id) > 1) {
+      // Retries are worth making while others succeed. And a probe does not show that the queue has come round.
+      if (evidence!.isIntermittent || probes) return;
+      const repeats = increment(this.#repeatsByDestination, destinationOf(delivery));
+      if (repeats >= MAX_REPEATS_PER_PASS) this.#leaveToNextPass(delivery);
+    }
+  }
+
+  #leaveToNextPass(delivery: ClaimedDelivery): void {
     const state = this.#admission.stateOf(delivery.receiverKey);
     state.targetBreaker ??= this.#breaker?.sibling();
     state.targetBreaker?.trip(state.targetOf(delivery), { receiverKey: delivery.receiverKey });
@@ -261,6 +272,12 @@ export class Suspensions {
     }
     return ms;
   }
+}
+
+function increment(counts: Map<string, number>, key: string): number {
+  const count = (counts.get(key) ?? 0) + 1;
+  counts.set(key, count);
+  return count;
 }
 
 function describeOutage({ receiver }: ReceiverState, cause: FailureCause): string {

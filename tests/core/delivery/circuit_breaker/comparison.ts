@@ -52,7 +52,8 @@ const SCENARIOS: Record<string, Scenario & { readonly isClean?: true }> = {
     seconds: 600,
   },
   "an outage, and the handler throws RetryAfter": {
-    traffic: stream(40, 450),
+    // Fewer than five failing deliveries would look like polls, which `maxAttempts` must still end.
+    traffic: [...burst(5, "healthy", OUTAGE[0]), ...stream(40, 450)],
     outage: OUTAGE,
     throwsRetryAfter: true,
     seconds: 600,

@@ -296,12 +296,39 @@ export const partnerOutageCases: Cases = each(aboutTime, {
 
   "RetryAfter uses all but the last attempt in an outage, and keeps its delay": async (given) => {
     const outbox = given.outbox([receiver(Synced, "crm", () => new RetryAfter({ minutes: 10 }), BREAKER)]);
-    await given.fire(outbox, ...events(1));
+    await given.fire(outbox, ...events(5));
     const counts = [];
     for (const minutes of [0, 10, 20, 30, 40, 49, 50]) {
       counts.push((await deliverPending(outbox, { now: later({ minutes }) })).failed ?? 0);
     }
-    assert.deepEqual([counts, await tally(given)], [[1, 1, 1, 1, 1, 0, 1], { "failed 4": 1 }]);
+    assert.deepEqual([counts, await tally(given)], [[5, 5, 5, 5, 5, 0, 5], { "failed 4": 5 }]);
+  },
+
+  "a quiet receiver's RetryAfter stops at maxAttempts": async (given) => {
+    const outbox = given.outbox([receiver(Synced, "crm", () => new RetryAfter({ seconds: 3 }), BREAKER)]);
+    await given.fire(outbox, ...events(4));
+    await using _ = await given.relay(outbox);
+    await takeTime(20_000);
+    assert.deepEqual(await tally(given), { "dead 5": 4 });
+  },
+
+  "deliverPending stops repeating slow failures, although some deliveries have succeeded": async (given) => {
+    const hang = ({ n }: { n: number }) => n % 2 === 0 && new Promise(() => {});
+    const outbox = given.outbox([receiver(Synced, "crm", hang, { ...BREAKER, maxAttempts: 1 })]);
+    await given.fire(outbox, ...events(20));
+    // Ten first tries, five repeats, and one that starts while the fifth is being recorded.
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 10, failed: 16 });
+  },
+
+  "a pass with a limit claims again only for the receiver whose circuit opened": async (given) => {
+    const Polled = event("polled");
+    const outbox = given.outbox([
+      Object.assign(new Partner(), { isDown: true }).receiver(),
+      receiver(Polled, "poll", () => new RetryAfter({ seconds: 0 })),
+    ]);
+    await given.fire(outbox, Polled({}), ...events(50));
+    assert.deepEqual(await deliverPending(outbox, { limit: 100 }), { failed: 11 });
+    assert.equal((await given.row("poll")).attempts, 1);
   },
 
   "a handler that polls with RetryAfter opens no circuit, and stops at maxAttempts": async (given) => {
@@ -331,7 +358,7 @@ export const partnerOutageCases: Cases = each(aboutTime, {
   "deliverPending returns although slow failures keep coming due": async (given) => {
     const outbox = given.outbox([receiver(Synced, "crm", () => new Promise(() => {}), BREAKER)]);
     await given.fire(outbox, ...events(3));
-    assert.ok((await deliverPending(outbox)).failed! <= 10);
+    assert.ok((await deliverPending(outbox)).failed! <= 6);
     assert.deepEqual(await tally(given), { "failed 0": 3 });
   },
 
