@@ -19,6 +19,7 @@ import { ownTransaction } from "./firing/own_transaction.ts";
 import type { FiringSource } from "./firing/transaction.ts";
 import { Waker } from "./firing/waker.ts";
 import { recordSuccess } from "./maintenance/last_successes.ts";
+import { missedEventWatchOf } from "./maintenance/missed_events.ts";
 import { upkeepOf } from "./maintenance/tasks.ts";
 import type { Upkeep } from "./maintenance/upkeep.ts";
 import { Observers } from "./util/observers.ts";
@@ -55,7 +56,7 @@ export interface CreateOutboxOptions<Client = unknown> {
   readonly storage: Storage<Client> & { "for an ORM's transactions, pass withOrm(storage, adapter)"?: never };
   /** All receivers. Use the same list in the firing process and in the relay. */
   readonly receivers: readonly Receiver<Client>[];
-  /** Additional events that have no receiver in the list. */
+  /** Events that no receiver names. This does not replace `receivers`: one that is not listed here gets nothing. */
   readonly events?: readonly AnyEventDefinition[];
   /** See {@linkcode Settings}. */
   readonly settings?: Settings;
@@ -151,6 +152,11 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     announcingForMs: () => announcer().announcingForMs,
     announceIfDue: () => trackWrite(announcer().announceIfDue("fires")),
     startUpkeep: () => trackWrite(announceAndRunUpkeep(announcer(), stateOf(core as Core, createUpkeep))),
+    searchAfterPass(hasDelivered) {
+      const searching = missedEventWatchOf(core as Core).afterPass(hasDelivered, closing.signal);
+      trackWrite(searching);
+      return searching;
+    },
     rememberSuccess: (receiverKey) => trackWrite(recordSuccess(core as Core, receiverKey)),
     traceContext: () => traceText(traceContext),
     aroundDelivery,

@@ -85,6 +85,15 @@ groups:
             No process listed their receiver. List it again and run "owed replay --status orphaned", or else run
             "owed dismiss".
 
+      - alert: OwedEventsMissed
+        expr: max by (job, outbox, receiver) (owed_events_missed) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} has missed events
+          description: >-
+            A process fired them without listing the receiver. List it everywhere, then run "owed check" for the
+            backfill command. After a rename, silence this for a week instead.
+
       - alert: OwedStalled
         expr: max by (job, outbox, receiver) (owed_relay_stalled) > 0
         labels: { severity: warning }

@@ -136,6 +136,7 @@ tests:
       - { series: 'owed_leases_lost_total{outbox="d"}', values: 0 0 1 }
       - { series: 'owed_messages_dead{outbox="e"}', values: 0 0 1 }
       - { series: 'owed_messages_gaps{outbox="f"}', values: 0 0 1 }
+      - { series: 'owed_events_missed{outbox="g"}', values: 0 0 1 }
     promql_expr_test:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 1m
@@ -149,3 +150,4 @@ tests:
           - { labels: '{alertname="OwedLeasesLost", outbox="d"}', value: 1 }
           - { labels: '{alertname="OwedMessagesDead", outbox="e"}', value: 1 }
           - { labels: '{alertname="OwedMessageGaps", outbox="f"}', value: 1 }
+          - { labels: '{alertname="OwedEventsMissed", outbox="g"}', value: 1 }

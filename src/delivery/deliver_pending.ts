@@ -13,8 +13,11 @@ import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
+import { realTimers } from "../util/clock.ts";
+import { completesWithin, untilAborted } from "../util/timeout.ts";
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
+const SEARCH_WAIT_MS = 2_000;
 
 /** Options of {@linkcode deliverPending}. */
 export interface DeliverPendingOptions {
@@ -89,7 +92,8 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
   const { core } = target;
   const deadlineMs = optional(options.deadline, "the option deadline");
   using deadline = deadlineMs === undefined ? undefined : startDeadline(core, deadlineMs, signal);
-  return await deliverDue(target, {
+  const stop = deadline?.signal ?? signal;
+  const counts = await deliverDue(target, {
     worker: workerName(options.workerId),
     limit: limit ?? batchSize ?? core.settings.batchSize,
     once: limit !== undefined,
@@ -98,9 +102,18 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
     lane: options.lane ?? null,
     claimNow: now,
     settleNow: now,
-    stop: deadline?.signal ?? signal,
+    stop,
     fitsDeadline: deadline?.fits,
   });
+  if (!target.within && !signal?.aborted) await searchForMissedEvents(core, counts, stop);
+  return counts;
+}
+
+/** Waits briefly for the search, because the process may end with the pass. A slow one goes on in the background. */
+async function searchForMissedEvents(core: Core, counts: DeliveryCounts, stop: AbortSignal | undefined): Promise<void> {
+  const searching = core.searchAfterPass(Object.keys(counts).length > 0);
+  if (searching === undefined) return;
+  await completesWithin(stop ? untilAborted(searching, stop) : searching, SEARCH_WAIT_MS, realTimers);
 }
 
 /** Validated options of {@linkcode deliverDue}. */

@@ -172,7 +172,8 @@ function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
   if (core.registry.events.get(definition.name) !== definition) {
     const advice = core.registry.events.has(definition.name)
       ? `it has another declaration of that name, so declare the event once and import it. ${RELOAD_ADVICE}`
-      : "list a receiver of it, or list it in events";
+      : "list all of its receivers here, as in the relay, because a receiver gets only the events of processes that " +
+        "list it. Only if no process has a receiver for it, list it in events";
     throw new TypeError(`Cannot fire "${definition.name}": this outbox does not declare it; ${advice}`);
   }
   return definition;

@@ -35,6 +35,7 @@ export interface Instruments {
   readonly oldestOwed: NumberMetric;
   readonly blockedKeys: NumberMetric;
   readonly paused: NumberMetric;
+  readonly missed: NumberMetric;
   readonly messages: NumberMetric;
   readonly inboxes: Inboxes;
   readonly consumerSeen: NumberMetric;
@@ -92,6 +93,7 @@ export function createInstruments(registry: MetricFamily[]): Instruments {
     ),
     blockedKeys: byReceiver("owed_blocked_keys", "Keys of an ordered receiver that wait behind a dead delivery."),
     paused: byReceiver("owed_paused", "1 while the receiver or its lane is paused, otherwise 0."),
+    missed: byReceiver("owed_events_missed", "Events of the past week whose firing process did not list the receiver."),
     messages: counter(
       "owed_messages_total",
       "Messages that consumers of this process received or retried, by outcome.",

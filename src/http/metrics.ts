@@ -56,6 +56,7 @@ export class Metrics {
     if (snapshot) {
       this.#setRelayGauge(snapshot);
       this.#setBacklogGauges(snapshot);
+      this.#setMissedGauge(snapshot);
       this.#setInboxGauges(snapshot);
       gaugesAge.set({}, Math.max(0, Number(currentTime(this.#core) - snapshot.takenAt) / 1e6));
     }
@@ -139,6 +140,12 @@ export class Metrics {
     }
   }
 
+  #setMissedGauge({ gaps }: GaugeSnapshot): void {
+    const { missed } = this.#instruments;
+    for (const receiver of this.#core.registry.durableKeys) missed.set({ receiver }, 0);
+    for (const { listing, count } of gaps) missed.inc({ receiver: listing.receiverKey }, count);
+  }
+
   #setInboxGauges({ inboxes: health, consumersSeen: seen }: GaugeSnapshot): void {
     const { inboxes, consumerSeen } = this.#instruments;
     for (const { consumer, ...counts } of health) {
@@ -152,7 +159,8 @@ export class Metrics {
   }
 
   #resetGauges(): void {
-    const { relays, backlog, oldestOwed, blockedKeys, paused, inboxes, consumerSeen, gaugesAge } = this.#instruments;
+    const { relays, backlog, oldestOwed, blockedKeys, paused, missed, inboxes, consumerSeen, gaugesAge } =
+      this.#instruments;
     const gauges = [
       relays,
       ...Object.values(backlog),
@@ -160,6 +168,7 @@ export class Metrics {
       oldestOwed,
       blockedKeys,
       paused,
+      missed,
       consumerSeen,
       gaugesAge,
     ];

@@ -1,4 +1,4 @@
-import { type Declarant, declarationsOf } from "../operations/shared/declarations.ts";
+import { type Declarant, declarationsOf, DECLARE_EVERY_MS } from "../operations/shared/declarations.ts";
 import type { Core, Role } from "../core.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
@@ -7,15 +7,11 @@ import { isFirstTime } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
-/**
- * Declarations do not expire. They are repeated in case a process of the previous release has written its own since.
- */
-const REPEAT_MS = 3_600_000;
 const RETRY_MS = 60_000;
 
 /**
  * Records in the database which events this process declares and how long it keeps them, so that no other application
- * on the same tables prunes them sooner. `prune_policy.ts` reads these declarations.
+ * on the same tables prunes them sooner. `prune_policy.ts` and `missed/listings.ts` read these declarations.
  */
 export class Declarer {
   readonly #source: Declarant & Pick<Core, "storage" | "clock">;
@@ -47,13 +43,13 @@ export class Declarer {
     try {
       const declarations = declarationsOf(this.#source, role);
       if (declarations.length > 0) await storage.applications.declare(identity.app, declarations, clock.now());
-      this.#dueAt[role] = startedAt + REPEAT_MS;
+      this.#dueAt[role] = startedAt + DECLARE_EVERY_MS;
     } catch (error) {
       if (rejectionScope(error) === undefined) {
         return log.debug("could not record the declarations ({error})", { error: errorType(error) });
       }
       // A rejection lasts, and the database may log each one.
-      this.#dueAt[role] = startedAt + REPEAT_MS;
+      this.#dueAt[role] = startedAt + DECLARE_EVERY_MS;
       this.#reportRejection();
     }
   }

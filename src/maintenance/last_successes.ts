@@ -5,6 +5,7 @@
 import type { Core } from "../core.ts";
 import { errorType, logger } from "../util/log.ts";
 import { stateOf } from "../util/resettable_state.ts";
+import { deletesSuccessesOf } from "../operations/shared/declarations.ts";
 
 const log = logger(["operations"]);
 /** Minimum interval between `recordSuccess`'s writes per receiver, and so their maximum staleness. */
@@ -22,16 +23,23 @@ const createWriteTimes = (): Map<string, number> => new Map();
  * receivers and cheap for busy ones. Returns undefined if no write is due, and never rejects.
  */
 export function recordSuccess(core: Core, receiverKey: string): Promise<void> | undefined {
-  const { storage, clock } = core;
+  const { clock } = core;
   const notedAt = stateOf(core, createWriteTimes);
   const at = clock.monotonic();
   if (at - (notedAt.get(receiverKey) ?? -Infinity) < SUCCESS_INTERVAL_MS) return undefined;
   notedAt.set(receiverKey, at);
-  return storage.operations.rememberSuccess(receiverKey, clock.now()).catch((error) => {
+  return writeSuccess(core, receiverKey).catch((error) => {
     // The next success tries again.
     notedAt.delete(receiverKey);
     logFailure(error);
   });
+}
+
+async function writeSuccess({ storage, clock, registry, identity }: Core, receiverKey: string): Promise<void> {
+  await storage.operations.rememberSuccess(receiverKey, clock.now());
+  if (registry.receivers.get(receiverKey)?.policy.site !== "task") return;
+  // A task worker declares nothing else, and its successes must not be taken for missed events.
+  await storage.applications.declare(identity.app, [deletesSuccessesOf(receiverKey)], clock.now()).catch(logFailure);
 }
 
 function logFailure(error: unknown): void {

@@ -8,6 +8,7 @@ import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
 import { checkpointSuccesses } from "./last_successes.ts";
+import { missedEventWatchOf } from "./missed_events.ts";
 import { endStalled } from "./stalled_sessions.ts";
 import { sweeperOf, sweepRemovedEvents } from "./sweep.ts";
 import { Upkeep, type UpkeepTask } from "./upkeep.ts";
@@ -58,6 +59,13 @@ export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: numbe
       on: ["round", "pass"],
       everyMs,
       run: idleAware(core, (isIdle, signal) => sweepRemovedEvents(core, "page", signal, isIdle)),
+    },
+    {
+      name: "look for missed events",
+      on: ["round"],
+      everyMs,
+      isDelayed: true,
+      run: idleAware(core, (isIdle, signal) => missedEventWatchOf(core).inRelay(isIdle, signal)),
     },
     {
       name: "prune",

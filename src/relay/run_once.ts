@@ -5,6 +5,7 @@ import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverPending } from "../delivery/deliver_pending.ts";
 import { sweeperOf, sweepRemovedEvents } from "../maintenance/sweep.ts";
+import { missedEventWatchOf } from "../maintenance/missed_events.ts";
 import { tasksOf } from "../maintenance/tasks.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 
@@ -46,9 +47,11 @@ export function runOnce(outbox: Outbox, options: RunOnceOptions): Promise<RunOnc
   return running;
 }
 
-/** Cleans up after erased and deleted events, as a pass does, for callers that deliver by other means. */
+/** Looks for missed events and cleans up after removed ones, as a pass does, for callers that deliver by other means. */
 export async function sweepOnce(outbox: Outbox, signal: AbortSignal): Promise<void> {
-  await sweepRemovedEvents(coreOf(outbox, "finish erasures"), "all", signal);
+  const core = coreOf(outbox, "finish erasures");
+  await missedEventWatchOf(core).afterPass(true, signal);
+  await sweepRemovedEvents(core, "all", signal);
 }
 
 async function runPass(
@@ -68,6 +71,7 @@ async function runPass(
     });
     // `deliverPending` has already announced the receivers and handled orphans.
     const stop = signal ? AbortSignal.any([signal, ends.signal]) : ends.signal;
+    await missedEventWatchOf(core).afterPass(true, stop);
     let pruned = 0;
     for (const task of tasksOf(core, "pass", (events) => pruned = events)) await task.run(stop);
     // This scan takes longer the more erased events there are. It comes last, so that it cannot use up the time for

@@ -2,6 +2,9 @@ import type { Instant } from "../util/instant.ts";
 import type { AnnouncedReceiver } from "./operations.ts";
 import type { StorageTransaction } from "./transaction.ts";
 
+/** The kind of declaration whose `lastSeen` moves only if its definition changes, and so says since when it holds. */
+export const LISTING = "listing";
+
 /** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
 export interface Declaration {
   readonly kind: string;
@@ -14,7 +17,7 @@ export interface Declaration {
 /** A stored declaration. It stays until it is replaced, because an application may run only once a year. */
 export interface DeclarationRecord extends Declaration {
   readonly app: string;
-  /** When it was last written. */
+  /** When it was last written; but see `LISTING`. */
   readonly lastSeen: Instant;
 }
 

@@ -18,6 +18,7 @@ import type { StorageHeartbeats } from "./heartbeats.ts";
 import type { StorageInbox } from "./inbox.ts";
 import type { AcceptedEvent } from "./intake.ts";
 import type { StorageLimits } from "./limits.ts";
+import type { StorageMissedEvents } from "./missed_events.ts";
 import type { CancelFilter, StorageOperations } from "./operations.ts";
 import type { StoragePauses } from "./pauses.ts";
 import type { NewDelivery } from "./records.ts";
@@ -66,6 +67,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly backlog: StorageBacklog;
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
+  readonly missedEvents: StorageMissedEvents;
   readonly failover: StorageFailover;
   /** Records successes of ordered deliveries, and claims the next row of each key if `claimOrdered` would. */
   handOver(request: HandOverRequest): Promise<HandedOver>;
@@ -190,6 +192,7 @@ const FALLBACKS: Members<Backend> = {
   backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
   waits: { owedVersions: answer([]), oldestTask: answer(null), parkedMessages: answer([]) },
   applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
+  missedEvents: { coverage: answer([]), find: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   isFileLocked: () => false,
   acceptEvents: unsupported("acceptEvents"),

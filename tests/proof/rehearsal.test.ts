@@ -27,6 +27,10 @@ describe("a shop on a libSQL file", () => {
     assert.deepEqual(await play("rollback"), ["billing", "books", "crm", "encode", "hooks", "mail", "report", "sync"]);
   });
 
+  it("reports and repairs what a new receiver missed", async () => {
+    assert.deepEqual(await play("deploy that adds a receiver"), ["points"]);
+  });
+
   it("stays live while another process locks the file", async () => {
     assert.notDeepEqual(await play("locked history"), []);
   });

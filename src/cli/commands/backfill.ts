@@ -79,6 +79,7 @@ async function execute(args: Arguments): Promise<number> {
       allowRepeats,
     };
     await printCaveats(outbox, args);
+    const { registry, settings } = coreOf(outbox, "backfill");
     const change = await confirmChange<BackfillProgress>(outbox, args, {
       async run(more, report) {
         const onProgress = (soFar: BackfillProgress) => {
@@ -92,6 +93,9 @@ async function execute(args: Arguments): Promise<number> {
       nothing: { events: 0, added: 0, suppressed: 0, next: period.after ?? ALL_EVENTS.above },
       label: dryRun ? "deliveries counted" : "deliveries added",
       previewLabel: "deliveries counted",
+      // Only a real run ends the finding R005 for events that turn out to have no targets.
+      runsIfEmpty: registry.receivers.get(receiver)?.policy.targets !== undefined &&
+        (settings.keepSettled || allowRepeats),
     });
     const result = await change();
     await printResult(args.json, { ...result, dryRun }, () => textOf(result, dryRun));

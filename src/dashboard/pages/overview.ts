@@ -1,14 +1,15 @@
 import { html } from "hono/html";
 import { recentActivity } from "../../operations/summaries/activity.ts";
 import { countFailedMessages } from "../../operations/summaries/errors.ts";
-import { summarizeReceivers } from "../../operations/summaries/receivers.ts";
+import { summarizeReceivers, withGaps } from "../../operations/summaries/receivers.ts";
 import { listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
-import { backlogStats, countLink, obstacleBanners, oldestAge, pauseBanners } from "../ui/backlog.ts";
+import { backlogStats, countLink, gapBanner, obstacleBanners, oldestAge, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";
 import { badge, card, empty, link, table } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { currentGapReports } from "../../operations/missed/report.ts";
 
 const COLUMNS = {
   Receiver: "",
@@ -25,15 +26,16 @@ const COLUMNS = {
 export async function overviewPage(context: PageContext): Promise<Page> {
   const { outbox, core, nowMs, fields } = context;
   const period = chartPeriodOf(context);
-  const [activity, receivers, failedMessages, workers] = await Promise.all([
+  const [activity, receivers, failedMessages, workers, gaps] = await Promise.all([
     recentActivity(core, nowMs, period),
     summarizeReceivers(core, nowMs),
     countFailedMessages(core),
     listWorkers(outbox),
+    currentGapReports(core),
   ]);
   const lost = workers?.filter(({ isLost }) => isLost).length ?? 0;
   const { healthy = [], unhealthy = [] } = Object.groupBy(
-    receivers,
+    receivers.map((summary) => withGaps(summary, gaps)),
     ({ condition }) => condition === "healthy" ? "healthy" : "unhealthy",
   );
   const rows = [...unhealthy, ...healthy].map((receiver) => {
@@ -69,6 +71,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       backlogStats(context, receivers),
       pauseBanners(context, receivers),
       await obstacleBanners(context, receivers),
+      gaps.map(gapBanner),
       activityCharts(activity, "overview"),
       card(
         "Receivers",

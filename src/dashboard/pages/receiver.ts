@@ -8,10 +8,11 @@ import {
   nextDeliveries,
   type ReceiverSummary,
   summarizeReceivers,
+  withGaps,
 } from "../../operations/summaries/receivers.ts";
 import { isSupported } from "../../storage/backend.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
-import { backlogStats, obstacleBanners, pauseBanners } from "../ui/backlog.ts";
+import { backlogStats, gapBanner, obstacleBanners, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf } from "../ui/charts.ts";
 import {
   actionButton,
@@ -35,6 +36,7 @@ import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { policyFacts } from "../ui/policy.ts";
 import { deliveryGroups } from "./failures.ts";
+import { currentGapReports } from "../../operations/missed/report.ts";
 
 const MAX_TARGETS = 10;
 const NEEDS_ATTENTION: readonly TargetCondition[] = ["paused", "suspended", "failing", "behind", "undelivered"];
@@ -70,13 +72,14 @@ export async function receiverPage(context: PageContext): Promise<Page> {
       !isPaused("lane") && actionButton(context, "Pause lane", "pause", { lane: policy.lane }),
     )
     : card("Policy", empty("Not declared here", "Pause or requeue it from the application that lists it."));
+  const gaps = (await currentGapReports(core)).filter(({ receiverKey }) => receiverKey === key);
   return {
     title: key,
     section: "overview",
     kind: "live",
     subtitle: [
       "Receiver",
-      badge(summary.condition),
+      badge(withGaps(summary, gaps).condition),
       muted(lastSuccess ? ["last success ", time(context, lastSuccess)] : "no success recorded"),
     ],
     actions: [
@@ -90,6 +93,7 @@ export async function receiverPage(context: PageContext): Promise<Page> {
       backlogStats(context, [summary], key),
       pauseBanners(context, [summary]),
       await obstacleBanners(context, [summary]),
+      gaps.map(gapBanner),
       activityCharts(activity, "receiver", { key }),
       html`
         <div class="columns">

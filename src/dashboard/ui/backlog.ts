@@ -14,6 +14,7 @@ import {
 } from "./components.ts";
 import { formatCount, formatDuration, plural } from "./format.ts";
 import { obstaclesOf } from "../../operations/summaries/obstacles.ts";
+import type { GapReport } from "../../operations/missed/report.ts";
 
 const MAX_TARGET_BANNERS = 5;
 
@@ -82,6 +83,16 @@ export async function obstacleBanners({ core }: PageContext, receivers: readonly
     const deliveries = link("See deliveries", "deliveries", { receiver, status: "owed" });
     return html`<div class="banner warn"><p><strong>${receiver}</strong> waits for ${what}.</p>${deliveries}</div>`;
   });
+}
+
+/** The events of one name that a receiver has missed, and the command that delivers them. */
+export function gapBanner({ receiverKey, what, advice, command }: GapReport): Html {
+  const text = html`<strong>${receiverKey}</strong> ${what}. ${advice}:`;
+  return html`
+    <div class="banner warn">
+      <p>${text}<br><code>${command}</code></p>
+    </div>
+  `;
 }
 
 function stat(label: string, value: Content, detail: Content): Html {

@@ -8,6 +8,7 @@ import type { Instant } from "../../util/instant.ts";
 import { blockedKeys } from "./health.ts";
 import { activePauses, type Pause } from "../pause.ts";
 import { liveRelays } from "./workers.ts";
+import { type Gap, MissedEventSearch } from "../missed/search.ts";
 
 /** How many relays serve one receiver. */
 interface ServingRelays {
@@ -24,6 +25,8 @@ export interface GaugeSnapshot {
   readonly blockedKeys: ReadonlyMap<string, BlockedKeys>;
   readonly pauses: readonly Pause[];
   readonly servingRelays: readonly ServingRelays[];
+  /** As a relay or pass last saved them. */
+  readonly gaps: readonly Gap[];
   readonly inboxes: readonly ConsumerHealthRecord[];
   readonly consumersSeen: readonly SeenConsumer[];
 }
@@ -37,6 +40,7 @@ export async function gaugeSnapshot(core: Core): Promise<GaugeSnapshot> {
     blockedKeys: await blockedKeys(core),
     pauses: await activePauses(core),
     servingRelays: await servingRelays(core),
+    gaps: (await MissedEventSearch.load(core)).gaps,
     inboxes: await storage.inbox.health(clock.now()),
     consumersSeen: await storage.inbox.seen(),
   };

@@ -14,6 +14,7 @@ import { cursorOf, scanInWriteOrder, type ScanStart, startAfter } from "./write_
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 import { requireCanChange } from "../shared/filters.ts";
 import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
+import { doubtfulGaps, recordBackfill } from "../missed/record_backfill.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -174,7 +175,8 @@ class BackfillRun {
   async run(range: EventRange, match: EventMatch): Promise<Backfilled> {
     // The end is fixed now; otherwise a slow backfill could follow live events forever.
     const [last = range.above] = await this.#eventLog.windowEnd({ ...range, order: "desc" }, 1);
-    const { after, signal } = this.#options;
+    const { after, since, byOccurredAt, dryRun, signal } = this.#options;
+    const gaps = dryRun || byOccurredAt ? [] : await doubtfulGaps(this.#core, this.#receiver.key, match.names!);
     const { ordered } = this.#receiver.policy;
     const start = await startAfter(this.#eventLog, ordered ? after : undefined);
     const options = { start, last, limit: EVENTS_PER_QUERY, window: SCAN_WINDOW, signal };
@@ -183,6 +185,8 @@ class BackfillRun {
       await this.#addPage(events, start);
       this.#report(next);
     }
+    // Not `range.above`, because a resumed backfill has covered the events before its cursor too.
+    await recordBackfill(this.#core, gaps, resolvePeriod({ since }, "asc", OPERATION).range.above, last);
     return this.#totals;
   }
 

@@ -6,7 +6,12 @@ import { createHash } from "node:crypto";
 import { type Core, DEFAULT_APP, type Role } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { OnDead } from "../../declaration/receiver_options.ts";
-import type { Declaration, DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
+import {
+  type Declaration,
+  type DeclarationRecord,
+  type LastAnnouncement,
+  LISTING,
+} from "../../storage/applications.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** What a process declares about its application. */
@@ -31,9 +36,23 @@ export interface StoredProfile extends Profile {
   readonly allEvents: readonly string[];
 }
 
+/** The definition of a `LISTING` row. Any change to its text, even a new field, starts the listing again. */
+export interface StoredListing {
+  readonly receiverKey: string;
+  readonly eventName: string;
+  readonly hasTargets: boolean;
+  readonly hasEnded?: true;
+}
+
 /** The parts of an outbox that its declarations are made from. */
 export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | "identity">;
 
+/**
+ * Declarations do not expire. They are repeated in case a process of the previous release has written its own since.
+ */
+export const DECLARE_EVERY_MS = 3_600_000;
+/** The kind of the row of a receiver that some process runs with `keepSettled: false`. */
+export const DELETES_SUCCESSES = "deletes successes";
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
 /** Long enough for a daily job. */
@@ -103,12 +122,15 @@ function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
 
 /** The rows that a process writes when it acts in a role. */
 export function declarationsOf(declarant: Declarant, role: Role): Declaration[] {
-  const { registry, identity } = declarant;
+  const { registry, identity, settings } = declarant;
   const profile = profileOf(declarant);
   const [firstSubscription] = subscriptionsOf(profile);
   if (firstSubscription === undefined) return [];
   // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
   const name = identity.app === DEFAULT_APP ? createHash("sha256").update(firstSubscription).digest("hex") : "";
+  const runHere = registry.durableKeys.filter((key) =>
+    role === "delivers" || registry.receivers.get(key)!.policy.eager
+  );
   return [
     { kind: role, name, definition: JSON.stringify(profile) },
     ...profile.events.map((event) => ({ kind: eventKindOf(role, name), name: event, definition: "{}" })),
@@ -117,7 +139,26 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
       name: key,
       definition: JSON.stringify({ onDead: registry.receivers.get(key)!.policy.onDead }),
     })),
+    ...role === "delivers" ? listingsOf(declarant) : [],
+    ...settings.keepSettled ? [] : runHere.map(deletesSuccessesOf),
   ];
+}
+
+/** The row which says that this receiver's successes may leave no delivery. */
+export function deletesSuccessesOf(receiverKey: string): Declaration {
+  return { kind: DELETES_SUCCESSES, name: receiverKey, definition: "{}" };
+}
+
+/** A row for each pair of a durable receiver and its event. The name is a hash, because MySQL limits its length. */
+export function listingsOf(declarant: Declarant): Declaration[] {
+  return profileOf(declarant).receivers.flatMap(({ key: receiverKey, events }) => {
+    const hasTargets = declarant.registry.receivers.get(receiverKey)!.policy.targets !== undefined;
+    return events.map((eventName) => ({
+      kind: LISTING,
+      name: createHash("sha256").update(JSON.stringify([receiverKey, eventName])).digest("hex"),
+      definition: JSON.stringify({ receiverKey, eventName, hasTargets } satisfies StoredListing),
+    }));
+  });
 }
 
 /**

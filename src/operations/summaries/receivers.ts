@@ -40,6 +40,12 @@ function conditionOf({ failing, oldest, dead, orphaned }: QueueSample, nowMs: nu
   return dead + orphaned > 0 ? "undelivered" : "healthy";
 }
 
+/** A receiver that has missed events is not healthy, although none of its deliveries shows that. */
+export function withGaps(summary: ReceiverSummary, gaps: readonly { receiverKey: string }[]): ReceiverSummary {
+  const hasGap = gaps.some(({ receiverKey }) => receiverKey === summary.receiverKey);
+  return hasGap && summary.condition === "healthy" ? { ...summary, condition: "undelivered" } : summary;
+}
+
 /** A receiver's first owed deliveries. */
 export function nextDeliveries(core: Core, receiverKey: string): Promise<DeliverySample[]> {
   return core.storage.samples.head(receiverKey, LISTED_ROWS, core.clock.now());

@@ -70,6 +70,8 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
   return {
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+    leftJoinDeliveries: (event) =>
+      sql`left join ${deliveries} delivery force index (event) on delivery.event_id = ${raw(event)}.id`,
     keyIndex: {
       exists: sql`exists (
         select 1

@@ -96,6 +96,13 @@ export function postgresDialect(owed: string): Dialect {
   return {
     table,
     perReceiver,
+    leftJoinDeliveries: (event) =>
+      sql`left join lateral (
+        select receiver_key, target from ${deliveries} where event_id = ${raw(event)}.id
+        union all
+        select receiver_key, target from ${table("history")} where event_id = ${raw(event)}.id
+        offset 0
+      ) delivery on true`,
     keyIndex: {
       exists: sql`exists (select from pg_index where indexrelid = to_regclass(${`${owed}.events_key`}) and indisvalid)`,
       create: `create index concurrently events_key on ${owed}.events (key) where key is not null`,

@@ -58,6 +58,11 @@ export interface Dialect extends Values, Expressions, RowSources, Pages {
    * may run it once per receiver, so it must not aggregate, sort or limit across receivers.
    */
   perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql;
+  /**
+   * Joins each `delivery` of an event, in any status, by an index. A read can extend its `on` clause with `and`. Only
+   * `receiver_key` and `target` may be read.
+   */
+  leftJoinDeliveries(event: string): Sql;
   /** The optional index of the events' keys; see `key_search.ts`. */
   readonly keyIndex: {
     /** Whether it exists and is usable. */

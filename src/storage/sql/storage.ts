@@ -1,5 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import type { StorageApplications } from "../applications.ts";
+import type { StorageMissedEvents } from "../missed_events.ts";
 import type { StorageBacklog } from "../backlog.ts";
 import type { StorageDestinations } from "../destinations.ts";
 import type { StorageHeartbeats } from "../heartbeats.ts";
@@ -45,6 +46,7 @@ import { targetsOn } from "./targets.ts";
 import { type Sql, sql } from "./template.ts";
 import type { StorageWaits } from "../waits.ts";
 import { waitsOn } from "./waits.ts";
+import { missedEventsOn } from "./missed_events.ts";
 
 /** Rows that one `giveOrder` changes. */
 const ORDERED_ROWS = 1000;
@@ -68,6 +70,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly destinations: StorageDestinations;
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
+  readonly missedEvents: StorageMissedEvents;
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
@@ -80,6 +83,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     this.backlog = backlogOn(runner);
     this.waits = waitsOn(runner);
     this.applications = applicationsOn(runner);
+    this.missedEvents = missedEventsOn(runner);
     this.targets = {
       ...targetsOn(runner),
       claim: (request, within) => this.claimTargets(request, within),

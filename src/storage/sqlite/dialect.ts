@@ -124,6 +124,9 @@ export function sqliteDialect(names: Names): Dialect {
   return {
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
+    leftJoinDeliveries: (event) =>
+      sql`left join ${deliveries} delivery indexed by ${raw(tables.eventIndex)}
+        on delivery.event_id = ${raw(event)}.id`,
     keyIndex: {
       exists: sql`exists (select 1 from sqlite_master where name = ${names("events_key").replaceAll('"', "")})`,
       create: `create index ${names("events_key")} on ${names("events")} (key) where key is not null`,

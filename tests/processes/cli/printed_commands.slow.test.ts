@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { fire, pause } from "../../../mod.ts";
+import { createOutbox, fire, pause } from "../../../mod.ts";
 import { shellWord } from "../../../src/util/command_line.ts";
 import { runtimePath, startExecutable, thisRuntime } from "../../support/processes.ts";
 import { startOnTerminal } from "../../support/terminal.ts";
@@ -120,4 +120,20 @@ it("a shell reads a quoted word back unchanged", async () => {
   for (const word of words) assert.doesNotMatch(shellWord(word), /[\p{Cc}\p{Bidi_Control}]/u);
   const { stdout } = await given.shell(`printf '%s\\0' ${words.map(shellWord).join(" ")}`);
   assert.deepEqual(stdout.split("\0").slice(0, -1), words);
+});
+
+it("the logged command delivers the events that a receiver missed, and no earlier one", async () => {
+  using given = project();
+  await using outbox = mailOutbox("us", given.urls.US_URL);
+  await outbox.storage.migrate();
+  await using web = createOutbox({ storage: outbox.storage, receivers: [], events: [Placed] });
+  const place = () => web.transaction((tx) => fire(tx, Placed({ email: "ann@example.com" })));
+  const once = `owed ${shellWord(MODULE)} ${OPTIONS} --outbox us --once`;
+  await place();
+  assert.equal((await given.shell(once)).stderr, "");
+  const missed = await place();
+  const { properties: { command } } = JSON.parse((await given.shell(once)).stderr);
+  assert.equal((await given.json(`${command} --yes --json`)).added, 1);
+  assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ eventId }) => eventId), [missed]);
+  assert.doesNotMatch((await given.shell(once)).stderr, /owed backfill/);
 });

@@ -2,7 +2,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const TEST = "tests/proof/rehearsal.test.ts";
 
-/** A missing diagnosis and a false one, which the rehearsal must notice. */
+/** Missing diagnoses and false ones, which the rehearsal must notice. */
 export const diagnosisMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/executor/decode.ts", TEST, [
     [
@@ -10,6 +10,22 @@ export const diagnosisMutants: readonly Mutant[] = [
       "log.warn(`deliveries of receiver {receiver} are waiting",
       "log.debug(`deliveries of receiver {receiver} are waiting",
       "after a rollback",
+    ],
+  ]),
+  ...mutantsOf("src/maintenance/missed_events.ts", TEST, [
+    [
+      "a relay looks for missed events",
+      "if (!isIdle || this.#isUnfinished)",
+      "if (!isIdle && this.#isUnfinished)",
+      "a new receiver missed",
+    ],
+  ]),
+  ...mutantsOf("src/storage/sql/missed_events.ts", TEST, [
+    [
+      "a receiver has not missed the events from before it was listed",
+      " and fired.recorded_at > ${listedAt}",
+      "",
+      "a new receiver missed",
     ],
   ]),
   ...mutantsOf("src/operations/checks/check.ts", TEST, [

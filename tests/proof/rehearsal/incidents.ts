@@ -1,6 +1,15 @@
 /** What happens to the shop in a year. Each incident has been repaired when its `play` returns. */
 import assert from "node:assert/strict";
-import { listDeliveries, pause, replayEvents, replayMessages, requeueDead, resume, retryNow } from "../../../mod.ts";
+import {
+  backfill,
+  listDeliveries,
+  pause,
+  replayEvents,
+  replayMessages,
+  requeueDead,
+  resume,
+  retryNow,
+} from "../../../mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { type Database, REFUSAL, undoneBy } from "./database.ts";
 import type { Production } from "./production.ts";
@@ -15,6 +24,7 @@ export interface Stage {
   readonly database: Database;
   /** Whether `endure` is cut to just over two minutes. */
   readonly isBrief: boolean;
+  readonly log: readonly string[];
   /** Places orders, and returns what their receivers owe. */
   place(count: number, details?: Partial<Order>): Promise<Work[]>;
   until(what: string, condition: () => unknown): Promise<void>;
@@ -103,6 +113,35 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     async play(stage) {
       await getBusy(stage);
       await stage.production.deploy();
+    },
+  },
+  "deploy that adds a receiver": {
+    stops: only("points"),
+    cause: { log: /missed \d+ "orders.placed".*owed backfill/, check: /^R005 .*missed \d+ "orders.placed"/ },
+    findings: ["R005"],
+    async play({ production, world, log, place, until, endure }) {
+      const orders = (): Order[] => world.work.filter(only("mail")).map(({ order }) => order);
+      // Deploying just after an order leaves no doubt about which orders came before the new relay.
+      const placed = orders().length;
+      await until("the next order", () => orders().length > placed);
+      const earlier = new Set(orders());
+      const oweLaterOrders = (): Work[] =>
+        orders().filter((order) => !earlier.has(order)).map((order) => world.owe(order, "points"));
+      production.release = { ...production.release, hasPoints: true };
+      const oldWorkers = production.workers.splice(0);
+      await production.start();
+      await Promise.all(oldWorkers.map((shop) => shop.stop()));
+      await takeTime(5_000);
+      await place(3);
+      oweLaterOrders();
+      await endure(3);
+      await production.deploy();
+
+      const command = /owed backfill \S+ --receiver (\S+) --event (\S+) --since (\S+)`/;
+      const [, receiver, event, since] = command.exec(log.join("\n")) ?? assert.fail("No command was logged");
+      await backfill(production.web.outbox, receiver!, { events: [event!], since: new Date(since!) });
+      await until("the missed orders to arrive", () => oweLaterOrders().every(isDone));
+      assert.equal(world.work.filter(only("points")).length, orders().length - earlier.size, "An earlier order ran");
     },
   },
   "two killed deploys": twoKillsDuring("mail", 6, 18_000),

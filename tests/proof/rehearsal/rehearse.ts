@@ -98,6 +98,7 @@ function stageOf(checker: Checker, isBrief: boolean): Stage {
     world,
     database,
     isBrief,
+    log: checker.log,
     async place(count, details) {
       const orders = production.orders(count, details);
       await production.web.place(orders);

@@ -35,6 +35,8 @@ export interface Release {
   readonly reads: number;
   /** A receiver that it no longer lists. */
   readonly without?: Handler;
+  /** Whether it lists the receiver `points`. */
+  readonly hasPoints?: boolean;
   readonly orphanAfter?: Duration;
   /** What it does when `runConsumer` rejects because the broker is down. By default that fails the rehearsal. */
   readonly withoutBroker?: "restart" | "give up";
@@ -109,7 +111,8 @@ export class Shop {
     });
     this.#running.push(request.catch(() => {}));
     await request;
-    const listed = RECEIVERS.filter((handler) => handler !== this.release.without);
+    const listed: Handler[] = RECEIVERS.filter((handler) => handler !== this.release.without);
+    if (this.release.hasPoints) listed.push("points");
     for (const order of orders) for (const handler of listed) this.world.owe(order, handler);
   }
 
@@ -164,6 +167,7 @@ export class Shop {
         circuitBreaker: true,
         giveUpAfter: { days: 2 },
       }),
+      ...this.release.hasPoints ? [receiver(Placed, "points", (order) => this.#call("points", [order]))] : [],
     ];
   }
 

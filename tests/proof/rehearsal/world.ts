@@ -4,8 +4,8 @@ import { Queue } from "./queue.ts";
 
 /** What each order is owed to: a receiver's key, and its target if it has one. */
 export const RECEIVERS = ["mail", "books", "report", "sync", "hooks a", "hooks b", "publish", "encode", "crm"] as const;
-/** `billing` is the consumer. */
-export type Handler = typeof RECEIVERS[number] | "billing";
+/** `billing` is the consumer, and `points` a receiver that a later release adds. */
+export type Handler = typeof RECEIVERS[number] | "billing" | "points";
 /** These write a row to `entries` in the transaction that records their success. */
 export const TRANSACTIONAL: readonly Handler[] = ["books", "billing"];
 

@@ -43,6 +43,7 @@ import { handlerMistakeCases } from "./retry/handler_mistakes.ts";
 import { undefinedFilterCases } from "./operations/undefined_filters.ts";
 import { unknownNameCases } from "./operations/unknown_names.ts";
 import { lateFailureCases } from "./maintenance/late_failures.ts";
+import { missedEventCases } from "./maintenance/missed_events.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
@@ -225,6 +226,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   pruneEvents: pruneCases,
   "the steps of a prune": pruneStepCases,
   "pruning after a late failure": lateFailureCases,
+  "missed events": missedEventCases,
   "applications that share tables": sharedTableCases,
   "the relay's prune": sweepCases,
   quietReceivers: quietCases,

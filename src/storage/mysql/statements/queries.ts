@@ -8,6 +8,7 @@ import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
+import { LISTING } from "../../applications.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
 
@@ -107,7 +108,13 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
       await session.execute(sql`
         insert into ${tables.declarations} (app, kind, name, last_seen, definition)
         values ${rows} as incoming
-        on duplicate key update last_seen = incoming.last_seen, definition = incoming.definition`);
+        on duplicate key update
+          last_seen = if(
+            incoming.kind = ${LISTING} and incoming.definition = ${tables.declarations}.definition,
+            ${tables.declarations}.last_seen,
+            incoming.last_seen
+          ),
+          definition = incoming.definition`);
       return [];
     },
 

@@ -1,5 +1,5 @@
 /** Postgres's statements for `OutboxQueries`, which says what each is for. `releaseUnknown` is in `settle.ts`. */
-import type { Declaration } from "../../applications.ts";
+import { type Declaration, LISTING } from "../../applications.ts";
 import { INTAKE_KEY } from "../../intake.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
@@ -108,12 +108,13 @@ export function queryStatements(owed: string) {
       name: "declare",
       parameters: { app: parameter.text, declarations: parameter.json<readonly Declaration[]>(), now: parameter.clock },
       sql: ({ app, declarations, now }) => `
-        insert into ${owed}.declarations (app, kind, name, last_seen, definition)
+        insert into ${owed}.declarations as existing (app, kind, name, last_seen, definition)
         select ${app}, declaration.kind, declaration.name, ${now}, declaration.definition
         from json_to_recordset(${declarations}) declaration(kind text, name text, definition text)
         order by declaration.kind, declaration.name
         on conflict (app, kind, name) do update
-        set last_seen = excluded.last_seen, definition = excluded.definition`,
+        set last_seen = excluded.last_seen, definition = excluded.definition
+        where existing.kind <> '${LISTING}' or existing.definition <> excluded.definition`,
     }),
 
     /**

@@ -1,5 +1,5 @@
 /** SQLite's statements for `OutboxQueries`, which says what each is for. */
-import type { Declaration } from "../../applications.ts";
+import { type Declaration, LISTING } from "../../applications.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
@@ -88,14 +88,18 @@ export function queryStatements({ events, deliveries, receivers: announcements, 
       }),
     ],
 
-    /** Stores an app's declarations. */
+    /** Stores an app's declarations. Without `where true`, SQLite would read `on` as part of a join. */
     declare: statement({
       parameters: { app: parameter.text, declarations: parameter.json<readonly Declaration[]>(), now: parameter.clock },
       sql: ({ app, declarations, now }) => `
-        insert or replace into ${stored} (app, kind, name, last_seen, definition)
+        insert into ${stored} as existing (app, kind, name, last_seen, definition)
         select ${app}, declaration.value ->> 'kind', declaration.value ->> 'name', ${now},
           declaration.value ->> 'definition'
-        from json_each(${declarations}) declaration`,
+        from json_each(${declarations}) declaration
+        where true
+        on conflict (app, kind, name) do update
+        set last_seen = excluded.last_seen, definition = excluded.definition
+        where existing.kind <> '${LISTING}' or existing.definition <> excluded.definition`,
     }),
   } satisfies SomeStatements;
 }

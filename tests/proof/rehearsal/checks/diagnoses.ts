@@ -4,6 +4,7 @@ import { ownerOf, type Work } from "../world.ts";
 
 const BLAMES_RELAY = /is stalled/;
 const BLAMES_DATABASE = /DatabaseUnreachable|is locked|waiting for the database/;
+const REPORTS_GAP = /owed backfill/;
 
 /** @param waiting the receivers and consumers that have waited for long */
 export function* findUnexplainedWaits(
@@ -36,8 +37,9 @@ export function* findFalseFindings(
   }
 }
 
-export function* findFalseWarnings(log: readonly string[], { isDatabaseFault }: Truth): Iterable<Violation> {
+export function* findFalseWarnings(log: readonly string[], { isDatabaseFault, findings }: Truth): Iterable<Violation> {
   for (const line of log) {
+    if (REPORTS_GAP.test(line) && !findings?.includes("R005")) yield ["the log reported a false gap", line];
     if (BLAMES_RELAY.test(line) || (!isDatabaseFault && BLAMES_DATABASE.test(line))) {
       yield ["the log named a false cause", line];
     }

@@ -1,0 +1,86 @@
+/** Runs the search for missed events in relays and passes, saves it, and logs each new gap. */
+import type { Core } from "../core.ts";
+import { reportOf } from "../operations/missed/report.ts";
+import { MissedEventSearch } from "../operations/missed/search.ts";
+import { DatabaseUnreachable } from "../errors.ts";
+import { rejectionScope } from "../storage/shared/errors.ts";
+import { errorType, logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
+import { stateOf } from "../util/resettable_state.ts";
+
+const log = logger(["relay"]);
+
+const RELAY_LIMIT_MS = 20_000;
+const PASS_LIMIT_MS = 1_000;
+/** Under a minute, so that passes which are scheduled every minute all search. */
+const PASS_INTERVAL_MS = 50_000;
+
+const createWatch = (core: Core): MissedEventWatch => new MissedEventWatch(core);
+
+/** The watch that an outbox's relays and passes share. */
+export function missedEventWatchOf(core: Core): MissedEventWatch {
+  return stateOf(core, createWatch);
+}
+
+/** No method rejects, because deliveries do not depend on the search. */
+class MissedEventWatch {
+  readonly #core: Core;
+  /** Where each logged gap began, by its listing's name. */
+  #logged = new Map<string, string>();
+  #isUnfinished = false;
+  /** In monotonic time. */
+  #dueAt: number;
+  #hasSearched = false;
+
+  constructor(core: Core) {
+    this.#core = core;
+    this.#dueAt = core.clock.monotonic() + PASS_INTERVAL_MS;
+  }
+
+  async inRelay(isIdle: boolean, signal: AbortSignal): Promise<void> {
+    if (!isIdle || this.#isUnfinished) await this.#search(RELAY_LIMIT_MS, signal);
+  }
+
+  /**
+   * Searches about once a minute. Returns undefined if that is not due.
+   *
+   * @param mayBeFirst whether a new process searches at once. An idle one on a schedule would pay for that every time.
+   */
+  afterPass(mayBeFirst: boolean, signal: AbortSignal): Promise<void> | undefined {
+    const isDue = mayBeFirst && !this.#hasSearched || this.#core.clock.monotonic() >= this.#dueAt;
+    return isDue && !signal.aborted ? this.#search(PASS_LIMIT_MS, signal) : undefined;
+  }
+
+  async #search(limitMs: number, signal: AbortSignal): Promise<void> {
+    this.#hasSearched = true;
+    this.#dueAt = this.#core.clock.monotonic() + PASS_INTERVAL_MS;
+    try {
+      const search = await MissedEventSearch.load(this.#core);
+      await search.run(limitMs, signal);
+      this.#logNewGaps(search);
+      await search.save();
+      this.#isUnfinished = search.unsearchedSince !== undefined;
+    } catch (error) {
+      // A missing privilege lasts, and is no fault in a role that was made for an earlier release.
+      this.#isUnfinished = rejectionScope(error) === undefined;
+      const isUnexpected = this.#isUnfinished && !(error instanceof DatabaseUnreachable) && !signal.aborted;
+      const level = isUnexpected && isFirstTime(this.#core, "search for missed events") ? "warn" : "debug";
+      log[level]("could not look for missed events ({error}); trying again later", { error: errorType(error) });
+    }
+  }
+
+  /** A gap is logged again only if it now starts earlier, so that the logged command no longer covers it. */
+  #logNewGaps({ gaps }: MissedEventSearch): void {
+    for (const gap of gaps) {
+      const loggedStart = this.#logged.get(gap.listing.name);
+      if (loggedStart !== undefined && loggedStart <= gap.above) continue;
+      const { receiverKey: receiver, ...texts } = reportOf(gap);
+      log.warn("receiver {receiver} {what}. {advice} `{command}`", {
+        receiver,
+        event: gap.listing.eventName,
+        ...texts,
+      });
+    }
+    this.#logged = new Map(gaps.map(({ listing, above }) => [listing.name, above]));
+  }
+}

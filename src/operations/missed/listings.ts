@@ -1,0 +1,145 @@
+/**
+ * Works out from the stored declarations which events each receiver should have. A listing is a receiver and one of its
+ * events, with the time at which a relay or pass began to list that pair.
+ */
+import type { Core } from "../../core.ts";
+import { type Declaration, type DeclarationRecord, LISTING } from "../../storage/applications.ts";
+import type { ExpectedEvents } from "../../storage/missed_events.ts";
+import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import { lowestIdAt } from "../../util/uuid.ts";
+import {
+  DECLARE_EVERY_MS,
+  DELETES_SUCCESSES,
+  listingsOf,
+  overlaps,
+  type Profile,
+  profileOf,
+  type StoredListing,
+} from "../shared/declarations.ts";
+
+const DAY_MS = 86_400_000;
+/** How long a missed event is reported. */
+export const REPORTED_FOR_MS = 7 * DAY_MS;
+/** The kind of the row that says up to which event id a doubtful gap was backfilled. It has its listing's name. */
+export const BACKFILLED = "backfilled";
+
+/** Why an event that has no delivery need not have been missed. */
+export type Doubt = "no targets" | "deleted successes" | "another application";
+
+/** A listing, and which of its events to search. */
+export interface Listing extends ExpectedEvents {
+  /** The name of its row. */
+  readonly name: string;
+  readonly doubt: Doubt | undefined;
+  /** Events up to this id are no longer reported. */
+  readonly above: string;
+  /** Events from this id on are not suspected. */
+  readonly below: string;
+}
+
+interface DatedProfile extends Profile {
+  readonly app: string;
+  readonly seenAtMs: number;
+}
+
+/** This application's listings, including those of its other workers. */
+export function listingsIn(records: readonly DeclarationRecord[], core: Core, nowMs: number): Listing[] {
+  const { app } = core.identity;
+  const ownProfile = profileOf(core);
+  const recent = records.filter((record) => seenAtMs(record) + DECLARE_EVERY_MS > nowMs - REPORTED_FOR_MS);
+  const deleting = new Set(recent.filter(({ kind }) => kind === DELETES_SUCCESSES).map(({ name }) => name));
+  const backfills = recent.filter((record) => record.app === app && record.kind === BACKFILLED);
+  // A web process and its worker may have different names, but then they have a receiver in common.
+  const { ours = [], theirs = [] } = Object.groupBy(
+    profilesOfKind(recent, "fires"),
+    (profile) => profile.app === app || overlaps(profile, ownProfile) ? "ours" : "theirs",
+  );
+
+  function doubtOf({ receiverKey, eventName, hasTargets }: StoredListing): Doubt | undefined {
+    if (deleting.has(receiverKey) || !core.settings.keepSettled) return "deleted successes";
+    if (theirs.some(({ events }) => events.includes(eventName))) return "another application";
+    return hasTargets ? "no targets" : undefined;
+  }
+
+  return storedListings(records, app).filter(({ stored }) => !stored.hasEnded).map(({ record, stored }) => {
+    const doubt = doubtOf(stored);
+    const backfill = doubt && backfills.find(({ name }) => name === record.name);
+    return {
+      name: record.name,
+      receiverKey: stored.receiverKey,
+      eventName: stored.eventName,
+      listedAt: record.lastSeen,
+      doubt,
+      above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
+      below: doubt ? lowestIdAt(lackedUntilMs(stored, ours)) : ALL_EVENTS.below,
+    };
+  });
+}
+
+/**
+ * Until when a process may have fired the event without the receiver, going by the latest profile of each name; 0 if
+ * they all list it. A process that had fired any later would have declared again.
+ */
+function lackedUntilMs(listing: StoredListing, firing: readonly DatedProfile[]): number {
+  const oldestFirst = firing.filter(({ events }) => events.includes(listing.eventName))
+    .sort((a, b) => a.seenAtMs - b.seenAtMs);
+  const latest = new Map(oldestFirst.map((profile) => [profile.app, profile]));
+  const lacking = [...latest.values()].filter((profile) => !lists(profile, listing));
+  return Math.max(0, ...lacking.map(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS));
+}
+
+/**
+ * The rows that end the listings that this application has removed, so that a receiver which returns starts afresh.
+ * They also restart any of this process's own listings that another has ended.
+ */
+export async function listingChanges(
+  records: readonly DeclarationRecord[],
+  core: Core,
+  nowMs: number,
+): Promise<Declaration[]> {
+  const { registry, settings, storage, identity: { app } } = core;
+  const own = new Map(listingsOf(core).map((row) => [row.name, row]));
+  const all = storedListings(records, app);
+  const restarted = all.filter(({ stored }) => stored.hasEnded).flatMap(({ record }) => own.get(record.name) ?? []);
+  const unlisted = all.filter(({ record, stored }) =>
+    !stored.hasEnded && !own.has(record.name) && registry.events.has(stored.eventName)
+  );
+  if (unlisted.length === 0) return restarted;
+
+  const announced = (await storage.applications.lastAnnouncements("background"))
+    .filter((announcement) => nowMs - seenAtMs(announcement) < settings.orphanAfterMs);
+  const profiles = [...profilesOfKind(records, "fires"), ...profilesOfKind(records, "delivers")]
+    .filter(({ seenAtMs }) => nowMs - seenAtMs < 2 * DECLARE_EVERY_MS);
+  const removed = unlisted.filter(({ record, stored }) => {
+    const { receiverKey } = stored;
+    if (!registry.durableKeys.includes(receiverKey)) return !announced.some((one) => one.receiverKey === receiverKey);
+    // The receiver is listed here without this event. If the listing is new, this may be the release being replaced.
+    return nowMs - seenAtMs(record) > DAY_MS && !profiles.some((profile) => lists(profile, stored));
+  });
+  const ended = removed.map(({ record: { kind, name }, stored }) => {
+    return { kind, name, definition: JSON.stringify({ ...stored, hasEnded: true }) };
+  });
+  return [...restarted, ...ended];
+}
+
+function storedListings(
+  records: readonly DeclarationRecord[],
+  app: string,
+): { record: DeclarationRecord; stored: StoredListing }[] {
+  return records.filter((record) => record.app === app && record.kind === LISTING)
+    .map((record) => ({ record, stored: JSON.parse(record.definition) }));
+}
+
+function profilesOfKind(records: readonly DeclarationRecord[], kind: "fires" | "delivers"): DatedProfile[] {
+  return records.filter((record) => record.kind === kind)
+    .map((record) => ({ ...JSON.parse(record.definition), app: record.app, seenAtMs: seenAtMs(record) }));
+}
+
+/** Whether a profile has this receiver for this event. */
+export function lists({ receivers }: Profile, pair: Pick<Listing, "receiverKey" | "eventName">): boolean {
+  return receivers.some(({ key, events }) => key === pair.receiverKey && events.includes(pair.eventName));
+}
+
+function seenAtMs({ lastSeen }: Pick<DeclarationRecord, "lastSeen">): number {
+  return Number(lastSeen / 1000n);
+}

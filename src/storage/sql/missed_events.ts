@@ -1,0 +1,59 @@
+import type { EventRange } from "../event_log.ts";
+import type { StorageMissedEvents } from "../missed_events.ts";
+import { integer, nullable, text } from "./columns.ts";
+import { Reader } from "./reader.ts";
+import type { Runner } from "./runner.ts";
+import { type Sql, sql } from "./template.ts";
+
+/** Implements `StorageMissedEvents`. */
+export function missedEventsOn(runner: Runner): StorageMissedEvents {
+  const db = runner.dialect;
+  const reader = new Reader(runner, "look for missed events", "byIndexes");
+
+  /** A negative retention marks an event that is erased or partly pruned. */
+  const deliverable = (range: EventRange): Sql =>
+    sql`(
+      select event.id, event.name, event.recorded_at
+      from ${db.events(range)}
+        and event.suppressed_reason is null
+        and coalesce(event.retention_seconds, 0) >= 0
+    )`;
+
+  return {
+    coverage: (range) =>
+      reader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select fired.name as event_name, delivery.receiver_key, count(*) as event_count
+              from ${deliverable(range)} fired
+                ${db.leftJoinDeliveries("fired")} and delivery.target = ''
+              group by fired.name, delivery.receiver_key
+              having count(delivery.receiver_key) > 0
+              union all
+              select fired.name, null, count(*)
+              from ${deliverable(range)} fired
+              group by fired.name
+            ) counted`,
+        columns: {
+          eventName: text("counted.event_name"),
+          receiverKey: nullable(text("counted.receiver_key")),
+          events: integer("counted.event_count"),
+        },
+      }),
+
+    async find(range, { receiverKey, eventName, listedAt }) {
+      const events = await reader.manyRows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${deliverable(range)} fired
+              ${db.leftJoinDeliveries("fired")} and delivery.receiver_key = ${receiverKey}
+            where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null`,
+        columns: { id: text("fired.id") },
+      });
+      return events.map(({ id }) => id).sort();
+    },
+  };
+}

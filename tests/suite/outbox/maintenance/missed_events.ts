@@ -1,0 +1,308 @@
+import assert from "node:assert/strict";
+import {
+  anyEvent,
+  backfill,
+  checkOutbox,
+  type CreateOutboxOptions,
+  deliverPending,
+  deliverTask,
+  type Duration,
+  erase,
+  event,
+  type Finding,
+  type Outbox,
+  type Receiver,
+  receiver,
+  suppressed,
+  type TaskMessage,
+} from "../../../../mod.ts";
+import { coreOf } from "../../../../src/core.ts";
+import { createDashboard } from "../../../../src/dashboard/mod.ts";
+import { MissedEventSearch } from "../../../../src/operations/missed/search.ts";
+import { buildOutbox } from "../../../../src/outbox.ts";
+import { runOnce } from "../../../../src/relay/run_once.ts";
+import { PARTLY_PRUNED_SECONDS } from "../../../../src/storage/sql/prune.ts";
+import { ManualClock } from "../../../../src/testing/manual_clock.ts";
+import { uuidv7 } from "../../../../src/util/uuid.ts";
+import { patientHealthApp } from "../../../support/health_app.ts";
+import { backgroundWork } from "../../../support/relay.ts";
+import { type Case, type Cases, type Given, upTo } from "../given.ts";
+import { scrape } from "../http/metrics.ts";
+
+const Placed = event<number>("order.placed");
+const Viewed = event<number>("page.viewed");
+const nothing = (): void => {};
+const mail = receiver(Placed, "mail", nothing);
+const points = receiver(Placed, "points", nothing);
+const FORGETFUL = { settings: { keepSettled: false } };
+
+/** Processes that share a manual clock, which also dates the ids of their events. */
+class Shop {
+  readonly clock = new ManualClock(new Date("2024-01-01T00:00:00Z"));
+  readonly #given: Given;
+
+  constructor(given: Given) {
+    this.#given = given;
+  }
+
+  process(receivers: Receiver[], options: Partial<CreateOutboxOptions> = {}): Outbox {
+    return buildOutbox({ storage: this.#given.storage, receivers, events: [Placed, Viewed], ...options }, this.clock);
+  }
+
+  /** A process that has run one pass. */
+  async worker(receivers: Receiver[], options: Partial<CreateOutboxOptions> = {}): Promise<Outbox> {
+    const outbox = this.process(receivers, options);
+    await this.pass(outbox);
+    return outbox;
+  }
+
+  async pass(outbox: Outbox, after: Duration = { minutes: 1 }): Promise<void> {
+    this.clock.advance(after);
+    await deliverPending(outbox);
+    await backgroundWork(outbox);
+  }
+
+  /** `openForMs` dates the ids earlier, as if their transaction had taken that long to commit. */
+  async fire(outbox: Outbox, count: number, { type = Placed, openForMs = 0 } = {}): Promise<string[]> {
+    this.clock.advance({ seconds: 1 });
+    const { now } = Date;
+    Date.now = () => this.clock.date.getTime() - openForMs;
+    try {
+      return await this.#given.fire(outbox, ...upTo(count).map((n) => type(n)));
+    } finally {
+      Date.now = now;
+      // Ids follow a clock backwards only after a large step.
+      uuidv7();
+      await backgroundWork(outbox);
+    }
+  }
+
+  get warnings(): string[] {
+    return this.#given.logs.lines("warning").filter((line) => line.includes("missed"));
+  }
+
+  async assertSilent(worker: Outbox): Promise<void> {
+    await this.pass(worker);
+    assert.deepEqual([await gaps(worker), this.warnings], [[], []]);
+  }
+}
+
+const inShop = (test: (shop: Shop, given: Given) => Promise<void>): Case => (given) => test(new Shop(given), given);
+
+async function findings(outbox: Outbox): Promise<Finding[]> {
+  return (await checkOutbox(outbox)).filter(({ id }) => id === "R005");
+}
+
+/** Each finding in short, such as "points missed 3". */
+async function gaps(outbox: Outbox): Promise<string[]> {
+  return (await findings(outbox)).map(({ what }) => what.replace(/^receiver "(.+?)" (.*?\d+) .*/, "$1 $2"));
+}
+
+/** Does what the command in a text says, and returns how many deliveries that added. */
+async function follow(outbox: Outbox, text: string): Promise<number> {
+  const option = (name: string): string | undefined => new RegExp(`--${name} ([^ \`]+)`).exec(text)?.[1];
+  const [since, until] = [option("since"), option("until")].map((time) => time ? new Date(time) : undefined);
+  const options = { events: [option("event")!], since, until, allowRepeats: text.includes("--allow-repeats") };
+  return (await backfill(outbox, option("receiver")!, options)).added;
+}
+
+export const missedEventCases: Cases = {
+  "a gap is logged once, and that command repairs all of it and nothing else": inShop(async (shop, given) => {
+    const oldWeb = shop.process([mail]);
+    await shop.fire(oldWeb, 2);
+    const worker = shop.process([mail, points]);
+    await shop.pass(worker, { seconds: 1 });
+    const expected = await shop.fire(oldWeb, 3);
+    await shop.pass(worker);
+    expected.push(...await shop.fire(worker, 1), ...await shop.fire(oldWeb, 1));
+    await shop.pass(worker);
+    assert.equal(shop.warnings.length, 1);
+    assert.match(shop.warnings[0]!, /^receiver points missed 3 "order.placed" events since 2024-01-01T00:00:03.000Z/);
+    assert.deepEqual([await gaps(worker), await gaps(oldWeb)], [["points missed 4"], []]);
+    assert.equal((await findings(worker))[0]!.level, "info");
+
+    assert.equal(await follow(worker, shop.warnings[0]!), 4);
+    const rows = await given.storage.findDeliveries({ receiverKey: "points" });
+    assert.deepEqual(rows.map(({ eventId }) => eventId).sort(), expected);
+    assert.deepEqual(await gaps(worker), []);
+  }),
+
+  "the metric and the dashboard show a gap until it is repaired": inShop(async (shop) => {
+    const receivers = [mail, receiver(Placed, "<b>", nothing)];
+    const worker = await shop.worker(receivers);
+    const dashboard = createDashboard(worker, { authorize: () => "read" });
+    const shows = async (page: string): Promise<boolean> =>
+      (await (await dashboard(new Request(`http://localhost/?page=${page}`))).text())
+        .includes("&lt;b&gt;</strong> missed 2");
+    const shown = async (): Promise<unknown[]> => [
+      (await scrape(patientHealthApp(shop.process(receivers)))).get('owed_events_missed{receiver="<b>"}'),
+      ...await Promise.all(["overview", "receiver&key=<b>", "receiver&key=mail"].map(shows)),
+    ];
+    await shop.fire(shop.process([mail]), 2);
+    await shop.pass(worker);
+    assert.deepEqual(await shown(), [2, true, true, false]);
+    await backfill(worker, "<b>");
+    await shop.pass(worker);
+    assert.deepEqual(await shown(), [0, false, false, false]);
+  }),
+
+  "passes report it although each runs in a new process": inShop(async (shop) => {
+    await shop.worker([mail, points]);
+    await shop.fire(shop.process([mail]), 2);
+    assert.deepEqual(await gaps(await shop.worker([mail, points])), ["points missed 2"]);
+    assert.equal(shop.warnings.length, 1);
+  }),
+
+  "check and runOnce report a firing process without any receiver": inShop(async (shop) => {
+    const audit = receiver(anyEvent, "audit", nothing);
+    await shop.worker([audit]);
+    await shop.fire(shop.process([]), 2);
+    await shop.fire(shop.process([]), 1, { type: Viewed });
+    const worker = await shop.worker([audit]);
+    assert.deepEqual(await gaps(worker), ["audit missed 2", "audit missed 1"]);
+    await runOnce(worker, { deadlineMs: 60_000, concurrency: 1, signal: undefined });
+    assert.equal(shop.warnings.length, 2);
+  }),
+
+  "each event is reported for a week": inShop(async (shop) => {
+    const worker = await shop.worker([points]);
+    for (const count of [2, 1]) {
+      await shop.fire(shop.process([]), count);
+      await shop.pass(worker, { days: 3 });
+    }
+    assert.deepEqual(await gaps(worker), ["points missed 3"]);
+    shop.clock.advance({ days: 2 });
+    assert.deepEqual(await gaps(worker), ["points missed 1"]);
+    shop.clock.advance({ days: 3 });
+    assert.deepEqual(await gaps(worker), []);
+  }),
+
+  "searches that run out of time say so, and continue each other": inShop(async (shop) => {
+    const worker = await shop.worker([points]);
+    await shop.fire(worker, 2100, { type: Viewed });
+    await shop.fire(shop.process([]), 1);
+    await shop.fire(worker, 2100, { type: Viewed });
+    const results: unknown[] = [];
+    for (const _ of upTo(4)) {
+      shop.clock.advance({ minutes: 1 });
+      const search = await MissedEventSearch.load(coreOf(worker, "search"));
+      await search.run(0);
+      await search.save();
+      const counts = search.gaps.map(({ count, isPartial }) => `${count}${isPartial ? "+" : ""}`);
+      results.push([search.unsearchedSince ? "unfinished" : "finished", ...counts].join(" "));
+    }
+    assert.deepEqual(results, ["unfinished", "unfinished 1+", "finished 1", "finished 1"]);
+  }),
+
+  "an event that commits late is found, at the latest after an hour": inShop(async (shop) => {
+    const worker = await shop.worker([points]);
+    await shop.pass(worker);
+    await shop.fire(worker, 300, { type: Viewed });
+    await shop.pass(worker);
+    await shop.fire(shop.process([]), 1, { openForMs: 30_000 });
+    await shop.pass(worker, { minutes: 1 });
+    assert.deepEqual(await gaps(worker), ["points missed 1"]);
+    await shop.fire(shop.process([]), 1, { openForMs: 150_000 });
+    await shop.pass(worker, { hours: 1 });
+    assert.equal(await follow(worker, shop.warnings.at(-1)!), 2);
+  }),
+
+  "suppressed, erased and partly pruned events are not missed": inShop(async (shop, { database }) => {
+    const worker = await shop.worker([points, receiver(Placed, "veto", nothing, { mode: "inline" })]);
+    await suppressed({ reason: "import" }, () => shop.fire(worker, 1));
+    const [erased, pruned] = await shop.fire(shop.process([]), 2);
+    await erase(worker, { eventIds: [erased!] });
+    await database.query(
+      `update ${database.table("events")} set retention_seconds = ${PARTLY_PRUNED_SECONDS} where id = '${pruned}'`,
+    );
+    await shop.fire(worker, 1);
+    await shop.assertSilent(worker);
+  }),
+
+  "another application's events are not missed, even with the same name": inShop(async (shop) => {
+    const worker = await shop.worker([points], { app: "shop" });
+    await shop.fire(worker, 1);
+    await shop.fire(shop.process([mail], { app: "billing" }), 2);
+    await shop.assertSilent(worker);
+  }),
+
+  "a web process with its own name belongs to the application": inShop(async (shop) => {
+    const worker = await shop.worker([mail, points], { app: "worker" });
+    await shop.fire(shop.process([mail], { app: "web" }), 2);
+    assert.deepEqual(await gaps(worker), ["points missed 2"]);
+  }),
+
+  "a receiver that was removed starts afresh when it returns": inShop(async (shop) => {
+    await shop.worker([mail, points]);
+    const without = await shop.worker([mail]);
+    await shop.fire(without, 2);
+    await shop.pass(without);
+    await shop.pass(without, { minutes: 15 });
+    const worker = await shop.worker([mail, points]);
+    await shop.assertSilent(worker);
+    await shop.fire(without, 1);
+    assert.deepEqual(await gaps(worker), ["points missed 1"]);
+  }),
+
+  "so does an event that a receiver had dropped": inShop(async (shop) => {
+    await shop.pass(await shop.worker([points]), { days: 2 });
+    const without = await shop.worker([receiver(Viewed, "points", nothing)]);
+    await shop.fire(without, 2);
+    await shop.pass(without, { hours: 2 });
+    await shop.assertSilent(await shop.worker([points]));
+  }),
+
+  "a worker of the old release keeps the gap of the new one": inShop(async (shop) => {
+    const [worker, old] = [await shop.worker([mail, points]), await shop.worker([mail])];
+    await shop.fire(old, 2);
+    for (const outbox of [old, worker, old, worker, old]) await shop.pass(outbox, { minutes: 10 });
+    assert.deepEqual(await gaps(worker), ["points missed 2"]);
+  }),
+
+  "successes that another worker has deleted are not missed": inShop(async (shop) => {
+    const worker = await shop.worker([points]);
+    await shop.fire(worker, 2);
+    await shop.worker([points], FORGETFUL);
+    await shop.assertSilent(worker);
+  }),
+
+  "nor are those that an eager delivery or a task has deleted": inShop(async (shop, given) => {
+    const queued: TaskMessage[] = [];
+    const tasks = { enqueue: (task: TaskMessage) => Promise.resolve(void queued.push(task)) };
+    const receivers = [
+      receiver(Placed, "eager", nothing, { eager: true }),
+      receiver(Placed, "task", nothing, { site: "task" }),
+    ];
+    const worker = await shop.worker(receivers, { tasks });
+    const other = shop.process(receivers, { tasks, ...FORGETFUL });
+    await shop.fire(other, 1);
+    await shop.pass(worker);
+    await deliverTask(other, queued[0]!);
+    await backgroundWork(other);
+    assert.deepEqual(await given.rows(), []);
+    await shop.assertSilent(worker);
+  }),
+
+  "with targets, the declarations decide": byDeclarations(
+    receiver(Placed, "points", nothing, { targets: (n) => n === 1 ? [] : ["a"] }),
+    {},
+    2,
+  ),
+  "with keepSettled: false, the declarations decide": byDeclarations(points, FORGETFUL, 3),
+};
+
+function byDeclarations(added: Receiver, options: Partial<CreateOutboxOptions>, lacking: number): Case {
+  return inShop(async (shop) => {
+    const worker = await shop.worker([mail, added], options);
+    await shop.fire(worker, 2);
+    await shop.assertSilent(worker);
+    await shop.fire(shop.process([mail], options), 3);
+    await shop.pass(worker);
+    await shop.fire(shop.process([mail, added], options), 2);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
+    assert.equal(await follow(worker, shop.warnings[0]!), lacking);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), []);
+  });
+}
