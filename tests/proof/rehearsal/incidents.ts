@@ -170,7 +170,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     findings: ["W009"],
     async play({ production, endure }) {
       const version = production.release.version + 1;
-      const withdrawn = await production.start([], { version, reads: version });
+      const withdrawn = await production.start([], { ...production.release, version, reads: version });
       await withdrawn.place(production.orders(3, { customer: "early adopter" }));
       await withdrawn.stop();
       await endure(5);
@@ -183,9 +183,9 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     findings: ["W009"],
     async play({ production, endure }) {
       const version = production.release.version + 1;
-      await production.deploy({ version, reads: version - 1 });
+      await production.deploy({ ...production.release, version, reads: version - 1 });
       await endure(5);
-      await production.deploy({ version, reads: version });
+      await production.deploy({ ...production.release, version, reads: version });
     },
   },
   "orphan": {

@@ -25,6 +25,7 @@ import { postgresStorage } from "../../../../src/storage/postgres/mod.ts";
 import { drainOutbox, inProcessBroker } from "../../../../src/testing/mod.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { startProcess, whenReady } from "../../../support/processes.ts";
+import { backgroundWork } from "../../../support/relay.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { openShop, psql } from "./shop.ts";
 
@@ -41,6 +42,17 @@ const changed = (payload: object, more = "") => `'orders.changed', '${JSON.strin
 const idle = () => {};
 
 describe("sqlIntake", () => {
+  it("is not blamed for missed events, whether they wait, were accepted or were refused", async () => {
+    await using shop = await openShop([receiver(Changed, "see", idle)]);
+    const missed = async () => (await checkOutbox(shop.outbox)).filter(({ id }) => id === "R005");
+    await deliverPending(shop.outbox);
+    await backgroundWork(shop.outbox);
+    for (const id of [1, "invalid"]) await shop.fireSql(changed({ id }));
+    assert.deepEqual(await missed(), []);
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2, dead: 1 });
+    assert.deepEqual(await missed(), []);
+  });
+
   it("delivers the event under the returned id, with its declaration applied", async () => {
     const seen: unknown[] = [];
     await using shop = await openShop([

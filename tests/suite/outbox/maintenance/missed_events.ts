@@ -35,6 +35,7 @@ const nothing = (): void => {};
 const mail = receiver(Placed, "mail", nothing);
 const points = receiver(Placed, "points", nothing);
 const FORGETFUL = { settings: { keepSettled: false } };
+const TOKEN = "correct-horse-battery";
 
 /** Processes that share a manual clock, which also dates the ids of their events. */
 class Shop {
@@ -130,9 +131,10 @@ export const missedEventCases: Cases = {
   "the metric and the dashboard show a gap until it is repaired": inShop(async (shop) => {
     const receivers = [mail, receiver(Placed, "<b>", nothing)];
     const worker = await shop.worker(receivers);
-    const dashboard = createDashboard(worker, { authorize: () => "read" });
+    const dashboard = createDashboard(worker, { token: TOKEN });
+    const headers = { authorization: `Bearer ${TOKEN}` };
     const shows = async (page: string): Promise<boolean> =>
-      (await (await dashboard(new Request(`http://localhost/?page=${page}`))).text())
+      (await (await dashboard(new Request(`http://localhost/?page=${page}`, { headers }))).text())
         .includes("&lt;b&gt;</strong> missed 2");
     const shown = async (): Promise<unknown[]> => [
       (await scrape(patientHealthApp(shop.process(receivers)))).get('owed_events_missed{receiver="<b>"}'),
