@@ -41,6 +41,7 @@ export function coreOf(storage: Partial<Storage>, settings: Settings = {}, optio
     announcingForMs: () => 0,
     announceIfDue: () => {},
     startUpkeep: () => {},
+    searchAfterPass: () => undefined,
     prepareEager: () => {},
     housekeeping: new Set(),
     rememberSuccess: () => {},

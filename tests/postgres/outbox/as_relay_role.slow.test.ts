@@ -18,6 +18,7 @@ const cases = topicsOf([
   "listDeliveries",
   "pruneEvents",
   "quietReceivers",
+  "missed events",
   "ordered receivers",
 ]);
 
