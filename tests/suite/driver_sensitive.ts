@@ -25,6 +25,7 @@ export const DRIVER_SENSITIVE = {
     "ctx.acknowledge",
     "batches",
     "timeouts",
+    "failures after the lease",
     "deliverPending in a transaction",
     "tests that roll back",
     "resetOutbox",

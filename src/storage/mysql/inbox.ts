@@ -3,7 +3,7 @@ import type { Instant } from "../../util/instant.ts";
 import { type ClaimedMessage, type InboxClaim, type InboxMessage, LockConflict, type StorageInbox } from "../inbox.ts";
 import type { Fence } from "../settlement.ts";
 import { IDLE_LIMIT_MS } from "../shared/deadline.ts";
-import { instant, integer, text } from "../sql/columns.ts";
+import { instant, integer, nullable, text } from "../sql/columns.ts";
 import { SqlInbox } from "../sql/inbox.ts";
 import { claimedMessageColumns, claimedMessageOf } from "../sql/message_columns.ts";
 import type { Runner } from "../sql/runner.ts";
@@ -19,6 +19,7 @@ import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { clock, integers, micros, sql } from "./sql.ts";
 import { MysqlTransaction } from "./transaction.ts";
+import { delayingTakeovers } from "./takeover.ts";
 
 const LOCK_WAIT_TIMEOUT = 1205;
 
@@ -112,22 +113,25 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
       // Each claim gets its own fence, even if the clock stands still.
       claimedAt: instant(sql`greatest(${at}, coalesce(message.claimed_at, 0) + 1)`),
       lapses: integer("message.lapses + (message.leased_until is not null)"),
+      lapsedClaim: nullable(instant("if(message.leased_until is null, null, message.claimed_at)")),
     };
-    return await session.atomically(async (tx) => {
-      const locked = await lockFirst(tx, { ...due, limit, columns });
-      await writeRows(tx, {
-        table: inbox,
-        rows: locked.map(({ id, claimedAt, lapses }) => ({
-          id: BigInt(id),
-          claimed_at: claimedAt,
-          lapses,
-          claimed_by: worker,
-          leased_until: sql`${at} + ${micros(leaseMs)}`,
-          status: outside ? "claimed" : "parked",
-        })),
-      });
-      return locked.map((row) => claimedMessageOf(row, worker));
-    });
+    return await delayingTakeovers(this.#connections.tables, (checkTakeovers) =>
+      session.atomically(async (tx) => {
+        const locked = await lockFirst(tx, { ...due, limit, columns });
+        if (now === undefined) checkTakeovers(locked);
+        await writeRows(tx, {
+          table: inbox,
+          rows: locked.map(({ id, claimedAt, lapses }) => ({
+            id: BigInt(id),
+            claimed_at: claimedAt,
+            lapses,
+            claimed_by: worker,
+            leased_until: sql`${at} + ${micros(leaseMs)}`,
+            status: outside ? "claimed" : "parked",
+          })),
+        });
+        return locked.map(({ lapsedClaim: _, ...row }) => claimedMessageOf(row, worker));
+      }));
   }
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {

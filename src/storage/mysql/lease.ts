@@ -19,6 +19,7 @@ import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
 import { hasNoLiveLease, isHeldByClaim, isParked } from "./statements/fragments/leases.ts";
 import { idsOf, lockRows, updateRows } from "./statements/fragments/rows.ts";
 import { RENEWAL_HEAD_START_MS } from "../shared/deadline.ts";
+import { type CheckTakeovers, delayingTakeovers } from "./takeover.ts";
 
 /** A claim that loses this many races for its candidates returns the rows that it has. */
 const MAX_ROUNDS = 128;
@@ -26,11 +27,10 @@ const MAX_ROUNDS = 128;
 /** Delays between attempts while another claim holds a receiver's turn. */
 const TURN_DELAYS_MS: readonly number[] = [1, 5, 20];
 
-/**
- * A claimable delivery's count of lapses once it is claimed again. A lease that is still set has lapsed: its worker
- * died or hung. That is counted, unless the row was parked and so never started.
- */
-const LAPSES_AFTER_CLAIM = sql`delivery.lapses + (delivery.leased_until is not null and not ${isParked("delivery")})`;
+/** A claimable delivery's lease has lapsed if it is still set, unless the row was parked and so never started. */
+const HAS_LAPSED = sql`(delivery.leased_until is not null and not ${isParked("delivery")})`;
+
+const LAPSES_AFTER_CLAIM = sql`delivery.lapses + ${HAS_LAPSED}`;
 
 const EVENT_COLUMNS = { ...eventColumns("event"), recordedAt: instant("event.recorded_at") };
 
@@ -108,19 +108,29 @@ export async function claimRows(context: ClaimContext, plan: LeasePlan): Promise
   const bytesLeft = (): number => remainingAfter({ limit: 0, maxBytes: plan.maxBytes ?? Infinity }, rows).maxBytes;
   // A caller's transaction cannot be rolled back.
   let mayYield = !context.isInTransaction;
+  const delaysTakeovers = !context.isInTransaction && plan.now === undefined;
 
-  async function lease(tx: MysqlSession, candidates: readonly LeaseCandidate[]): Promise<ClaimedDelivery[]> {
+  async function lease(
+    tx: MysqlSession,
+    candidates: readonly LeaseCandidate[],
+    check?: CheckTakeovers,
+  ): Promise<ClaimedDelivery[]> {
     const sentAt = performance.now();
-    const leased = await leaseCandidates(tx, context.tables, plan, candidates, isClaimable, bytesLeft());
-    const hasWaited = performance.now() - sentAt >= RENEWAL_HEAD_START_MS;
-    if (mayYield && hasWaited && leased.some(({ lapses }) => lapses > 0)) throw new OvertookRenewal();
+    const mustYield = (): boolean => mayYield && performance.now() - sentAt >= RENEWAL_HEAD_START_MS;
+    // After a wait for a lock, the holders get the longer head start first.
+    const onLocked: CheckTakeovers = (locked) => mustYield() ? undefined : check?.(locked);
+    const leased = await leaseCandidates(tx, context.tables, plan, candidates, isClaimable, bytesLeft(), onLocked);
+    if (mustYield() && leased.some(({ lapses }) => lapses > 0)) throw new OvertookRenewal();
     return leased;
   }
 
   async function runRound(candidates: readonly LeaseCandidate[]): Promise<Round> {
     if (candidates.length === 0) return { leased: [], missedTurn: false };
-    if (plan.takesTurns) return await leaseInTurn(context, candidates, lease);
-    return { leased: await context.session.atomically((tx) => lease(tx, candidates)), missedTurn: false };
+    const claim = async (check?: CheckTakeovers): Promise<Round> => {
+      if (plan.takesTurns) return await leaseInTurn(context, candidates, (tx, inTurn) => lease(tx, inTurn, check));
+      return { leased: await context.session.atomically((tx) => lease(tx, candidates, check)), missedTurn: false };
+    };
+    return await (delaysTakeovers ? delayingTakeovers(context.tables, claim) : claim());
   }
 
   for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -241,14 +251,19 @@ async function leaseCandidates(
   candidates: readonly LeaseCandidate[],
   isClaimable: SqlText,
   maxBytes: number,
+  checkTakeovers: CheckTakeovers,
 ): Promise<ClaimedDelivery[]> {
   const locked = await lockRows(tx, {
     table: tables.deliveries,
     alias: "delivery",
     ids: idsOf(candidates),
     where: isClaimable,
-    columns: lockedColumns(tables, now),
+    columns: {
+      ...lockedColumns(tables, now),
+      lapsedClaim: nullable(instant(sql`if(${HAS_LAPSED}, delivery.claimed_at, null)`)),
+    },
   });
+  checkTakeovers(locked);
   const lockedById = new Map(locked.map((row) => [row.id, row]));
   const chosen: LockedDelivery[] = [];
   let bytes = 0;

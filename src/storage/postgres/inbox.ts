@@ -22,6 +22,7 @@ import { RESTORE_ROLE, switchRole, type Timeouts } from "./statements/fragments/
 import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
+import { completeTakeovers } from "./takeover.ts";
 
 /** The consumers' inbox on Postgres. */
 export class PostgresInbox extends SqlInbox implements StorageInbox {
@@ -70,7 +71,9 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   async claim({ exceptTopics = [], ...claim }: InboxClaim, now?: Instant): Promise<ClaimedMessage[]> {
     const run = this.#onRelayPool("claim messages");
     const rows = await query(run, this.#statements.claimMessages, { ...claim, exceptTopics, now });
-    return rows.map((row) => claimedMessageOf(row, claim.worker));
+    const claimed = rows.map((row) => ({ ...claimedMessageOf(row, claim.worker), claimedNow: row.claimedNow }));
+    const held = await completeTakeovers(run, this.#statements.takeOverMessages, claimed);
+    return held.map(({ claimedNow: _, ...message }) => message);
   }
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {

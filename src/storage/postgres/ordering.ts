@@ -14,6 +14,7 @@ import { type ClaimedAndReports, type ClaimOrReport, splitReports } from "./stat
 import type { TurnReport } from "./statements/ordered_turns.ts";
 import { type PostgresStatement, query, queryPayloads } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
+import { completeTakeovers } from "./takeover.ts";
 
 /** Delays between retries while another claim holds the receiver's turn. */
 const RETRY_DELAYS_MS: readonly number[] = [1, 5, 20];
@@ -117,7 +118,7 @@ export async function nextDueInOrder(
  */
 async function claimWithRetries<Arguments extends { readonly worker: string }, Progress>(
   run: Run,
-  { giveTurns }: Statements,
+  { giveTurns, takeOverDeliveries }: Statements,
   statement: PostgresStatement<Arguments, ClaimOrReport<TurnReport<Progress>>>,
   argumentsAfter: (claimedSoFar: readonly ClaimedDelivery[]) => NoInfer<Arguments>,
 ): Promise<ClaimedAndReports<TurnReport<Progress>>> {
@@ -125,7 +126,7 @@ async function claimWithRetries<Arguments extends { readonly worker: string }, P
   for (let retries = 0;; retries++) {
     const args = argumentsAfter(claimed);
     const { claimed: newlyClaimed, reports } = splitReports(await queryPayloads(run, statement, args), args.worker);
-    claimed.push(...newlyClaimed);
+    claimed.push(...await completeTakeovers(run, takeOverDeliveries, newlyClaimed));
     const delayMs = RETRY_DELAYS_MS[retries];
     if (delayMs === undefined || reports.every(({ turn }) => turn === "had")) return { claimed, reports };
 

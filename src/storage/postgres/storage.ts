@@ -59,6 +59,7 @@ import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { releaseSharedTimer } from "../../util/shared_timer.ts";
 import { explainFullLockTable } from "./full_lock_table.ts";
+import { completeTakeovers } from "./takeover.ts";
 
 const log = logger(["storage"]);
 
@@ -369,7 +370,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   ): Promise<ClaimedDelivery[]> {
     if (claim === null) return [];
     const run = await this.#claiming(within, now, "asynchronous");
-    return await claim(run);
+    return await completeTakeovers(run, this.#statements.takeOverDeliveries, await claim(run));
   }
 
   /**

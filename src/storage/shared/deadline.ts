@@ -47,3 +47,10 @@ export function withDeadline<R>(work: Promise<R>, ms: number, isQueued: () => bo
   const onTimeout = (): Promise<R> => isQueued() ? withDeadline(work, ms, isQueued) : Promise.reject(new NoAnswer());
   return withTimeout(work, ms, onTimeout, sharedTimers);
 }
+
+/**
+ * How long a claim waits between finding a lapsed row unlocked and taking it over. A receiver's transaction locks its
+ * row, which prevents renewals. When a long one rolls back, its lease has lapsed, although its holder is about to record
+ * the failure. This covers that write, which is sent again ten times a second while the row is locked.
+ */
+export const TAKEOVER_DELAY_MS = 250;

@@ -46,6 +46,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   "terminates stalled sessions and writes nothing": ["endStalled", "endStalledMessages"],
   "the insert of reopen, under the same lock": ["addMissing"],
   "runs only after an outage": ["releaseUnknown", "classify", "cancelBackend", "terminateBackend"],
+  "the second step of a claim, only after a lease has lapsed": ["takeOverDeliveries", "takeOverMessages"],
   "runs only with a test clock": ["beginMessageAt"],
   "for transactions that are open for seconds, in their own commit": ["extend"],
   "they run where the succeed statements do, and leave no row to compare the ledger with": [

@@ -7,6 +7,9 @@ const OUTBOX = "tests/mysql/outbox.test.ts";
 
 /** The fences, locks and rechecks of MySQL's claims, settlements and limits. */
 export const mysqlMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/mysql/takeover.ts", OUTBOX, [
+    ["MySQL: a takeover waits for the holder's failure", "early.length > 0", "false", "failures after the lease"],
+  ]),
   ...mutantsOf("src/storage/mysql/lease.ts", RACES, [
     ["MySQL: a claim rechecks its candidates under the lock", "where: isClaimable,", "", "two claims of a delivery"],
     ["MySQL: a claim skips settled rows", "delivery.completed_at is null", "true", "a claim and a cancel"],

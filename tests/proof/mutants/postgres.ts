@@ -130,6 +130,13 @@ export const postgresMutants: readonly Mutant[] = [
       cases("claim"),
     ],
     [
+      "Postgres: a takeover waits for the holder's failure",
+      'mayReserve = "true"',
+      'mayReserve = "false"',
+      "failures after the lease",
+      OUTBOX,
+    ],
+    [
       "Postgres: a lapse is counted",
       "${row}.lapses + (",
       "${row}.lapses + 0 * (",

@@ -29,6 +29,7 @@ import { joiningCases } from "./firing/joining.ts";
 import { fairLaneCases } from "./delivery/fair_lanes.ts";
 import { laneCases } from "./delivery/lanes.ts";
 import { lazyCases } from "./declaration/lazy.ts";
+import { takeoverCases } from "./delivery/takeovers.ts";
 import { leaseCases } from "./delivery/leases.ts";
 import { metricsCases } from "./http/metrics.ts";
 import { noLongerNeededCases } from "./retry/no_longer_needed.ts";
@@ -211,6 +212,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   batches: batchCases,
   "batches that linger": lingeringCases,
   leases: leaseCases,
+  "failures after the lease": takeoverCases,
   timeouts: timeoutCases,
   deliverPending: deliverPendingCases,
   "deliverPending in a transaction": withinCases,

@@ -24,7 +24,8 @@ type State =
  *     BEGIN; write the success; the handler's work; COMMIT
  *
  * The write also locks the row, so this needs no other lock and no savepoint. If the handler fails, the rollback undoes
- * the success too, and the failure is recorded afterwards, while the lease keeps other relays away.
+ * the success too, and the failure is recorded afterwards, while the lease keeps other relays away. If it has
+ * lapsed, `TAKEOVER_DELAY_MS` does.
  */
 export class SuccessFirst<Tx> implements Strategy<Tx> {
   readonly context: AcknowledgementContext<Tx>;

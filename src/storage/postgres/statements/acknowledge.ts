@@ -298,8 +298,8 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
 /**
  * Whether the success may be written first. If the handler then fails, the rollback frees the row's lock, and only the
  * lease protects it until the failure is recorded. So the lease must be live. It can still expire during the work, and
- * another claim can then take the row before the failure is recorded. That counts as a lapse. Excluding rows with
- * lapses keeps it from happening to one delivery again and again.
+ * the failure must then be recorded within `TAKEOVER_DELAY_MS` of another claim. A later one is lost, which counts as a
+ * lapse. Excluding rows with lapses keeps that from happening to one delivery again and again.
  */
 function maySucceedAhead(delivery: string, fence: ParameterSql<Fence>): string {
   return `${isHeldByClaim(delivery, fence)}

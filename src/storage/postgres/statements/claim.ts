@@ -30,6 +30,7 @@ import { isNullWithoutIndex, withoutIndex } from "./fragments/planner.ts";
 import { forTarget, QUOTAS, quotasIn } from "./fragments/quotas.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
+import { takeoverStatement } from "./takeover.ts";
 
 /** How much further a claim for many receivers looks when concurrent claims have locked its first candidates. */
 const CONTENDED_DEPTH_FACTOR = 8;
@@ -307,6 +308,8 @@ export function claimStatements(owed: string) {
         left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`,
       columns: ({ now }) => claimColumns("claimed", "event", now),
     }),
+
+    takeOverDeliveries: takeoverStatement("take_over_deliveries", `${owed}.deliveries`),
 
     /**
      * Moves a claim from the relay that put the delivery in a task queue to the worker that received the task. Waits

@@ -20,10 +20,11 @@ import type { List } from "../../sql/queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
-import { FENCE_PARAMETERS, fenceIn, fenceJson, hasNoLiveLease, isHeldByClaim } from "./fragments/leases.ts";
+import { FENCE_PARAMETERS, fenceIn, fenceJson, hasNoLiveLease, isHeldByClaim, newFence } from "./fragments/leases.ts";
 import { idleLimit, setTimeouts, stalledSessions, TIMEOUT_MS } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
+import { takeoverStatement } from "./takeover.ts";
 
 /**
  * Skips the insert if the consumer already has a row for the message id. If that row is not committed yet, the insert
@@ -242,6 +243,7 @@ function arrivalStatements(owed: string) {
 
 /** The statements for messages that are already in the inbox. */
 function retryStatements(owed: string) {
+  const hasLapsed = "message.leased_until is not null";
   return {
     /**
      * Leases a consumer's oldest parked messages that are due. Skips locked rows. It scans the index `inbox_owed`,
@@ -280,11 +282,8 @@ function retryStatements(owed: string) {
         ),
         claimed as (
           update ${owed}.inbox message
-          set claimed_by = ${worker},
-            -- Each claim gets its own fence, even if the clock stands still.
-            claimed_at = greatest(${now}, message.claimed_at + interval '1 microsecond'),
+          set ${newFence("message", { worker, now, hasLapsed, mayReserve: `not ${outside}` })},
             leased_until = ${now} + ${leaseMs},
-            lapses = message.lapses + (message.leased_until is not null)::int,
             status = case when ${outside} then 'claimed' else message.status end,
             ${REQUIRE_FAILURES_COLUMN}
           -- The planner may scan a small table for this update. EXISTS skips that scan when no message is due.
@@ -295,12 +294,16 @@ function retryStatements(owed: string) {
         select ${columns}
         from claimed
         order by claimed.available_at, claimed.id`,
-      columns: ({ now }) =>
-        claimedMessageColumns("claimed", {
+      columns: ({ now }) => ({
+        claimedNow: instant(now),
+        ...claimedMessageColumns("claimed", {
           ageInMicroseconds: `extract(epoch from ${now} - claimed.received_at) * 1000000`,
           bodyInHex: "encode(claimed.body, 'hex')",
         }),
+      }),
     }),
+
+    takeOverMessages: takeoverStatement("take_over_messages", `${owed}.inbox`),
 
     /**
      * Locks a claimed message in its handler's transaction, and sets that transaction's timeouts. Until the transaction

@@ -55,15 +55,31 @@ export function isParked(row: string): string {
  * `claimed_at` always increases, even if the clock does not. So a worker that claims a row twice gets two fences.
  *
  * A lease that is still set has lapsed: its worker died or hung. That is counted, unless the row was parked and so
- * never started.
+ * never started. Such a row is normally only reserved, so pass the claim's result to `completeTakeovers`.
  */
 export function newClaim(row: string, claim: { worker: string; now: string; leasedUntil: string }): string {
-  return `claimed_by = ${claim.worker},
-    claimed_at = greatest(${claim.now}, ${row}.claimed_at + interval '1 microsecond'),
+  const hasLapsed = `${row}.leased_until is not null and not ${isParked(row)}`;
+  return `${newFence(row, { ...claim, hasLapsed })},
     leased_until = ${claim.leasedUntil},
-    lapses = ${row}.lapses + (${row}.leased_until is not null and not ${isParked(row)})::int,
     -- Changes nothing. If a migration is missing, the claim fails here, before any handler runs.
     ${REQUIRE_FAILURES_COLUMN}`;
+}
+
+/**
+ * The assignments of a claim's fence and count of lapses. They stay unchanged in a lapsed row, which is then reserved;
+ * see `../takeover.ts`. A claim with a test's clock takes the row at once.
+ */
+export function newFence(
+  row: string,
+  claim: { worker: string; now: string; hasLapsed: string; mayReserve?: string },
+): string {
+  const { worker, now, hasLapsed, mayReserve = "true" } = claim;
+  const reserves = `${hasLapsed} and ${mayReserve} and ${now} = statement_timestamp() and ${row}.claimed_at < ${now}`;
+  const unlessReserved = (column: string, value: string): string =>
+    `${column} = case when ${reserves} then ${row}.${column} else ${value} end`;
+  return `${unlessReserved("claimed_by", worker)},
+    ${unlessReserved("claimed_at", `greatest(${claim.now}, ${row}.claimed_at + interval '1 microsecond')`)},
+    ${unlessReserved("lapses", `${row}.lapses + (${hasLapsed})::int`)}`;
 }
 
 /** Each receiver's lease duration, for `leaseEnd`. */

@@ -1,0 +1,148 @@
+/** A transaction outlasts its lease and fails. Another worker claims between its rollback and the failure's write. */
+import assert from "node:assert/strict";
+import { deliverPending, PermanentFailure, receiveMessage, type ReceiverOptions } from "../../../../mod.ts";
+import { TAKEOVER_DELAY_MS } from "../../../../src/storage/shared/deadline.ts";
+import type { Storage } from "../../../../src/storage/storage.ts";
+import { realTimers } from "../../../../src/util/clock.ts";
+import { takeTime } from "../../../support/wait_for.ts";
+import { billing, comeDue, inbox, lapse } from "../../consuming/given.ts";
+import { message } from "../../consuming/samples.ts";
+import type { Case, Cases, Given } from "../given.ts";
+import { onOrder, order } from "../samples.ts";
+
+const LEASE_MS = 400;
+const REQUEST = { worker: "rival", receivers: [{ key: "stock", leaseMs: 60_000, blocksOnDead: false }], limit: 10 };
+
+/** Runs a claim until it returns or begins its delay. The result ends that delay, and gives the claimed rows. */
+async function startClaim<Row>(claim: () => Promise<readonly Row[]>): Promise<() => Promise<readonly Row[]>> {
+  const { setTimeout } = realTimers;
+  const delayed = Promise.withResolvers<() => void>();
+  realTimers.setTimeout =
+    ((resume: () => void, ms: number) =>
+      ms === TAKEOVER_DELAY_MS ? delayed.resolve(resume) : setTimeout(resume, ms)) as typeof setTimeout;
+  const claiming = claim();
+  await Promise.race([claiming, delayed.promise]).finally(() => realTimers.setTimeout = setTimeout);
+  return () => {
+    void delayed.promise.then((resume) => resume());
+    return claiming;
+  };
+}
+
+/** Fails a transaction after its lease, with a rival's claim placed right after the rollback. */
+function keepsFailure(
+  fail: (given: Given, client: unknown) => unknown,
+  options: Pick<ReceiverOptions, "ordered" | "eager" | "timeout"> = {},
+): Case {
+  return async (given) => {
+    if (given.oneWriter) return;
+    const { storage } = given;
+    let finishClaim: (() => Promise<readonly unknown[]>) | undefined;
+    let rollingBack: Promise<void> | undefined;
+    const claim = async () =>
+      options.ordered ? (await storage.claimOrdered({ ...REQUEST, window: 10 })).rows : await storage.claim(REQUEST);
+    const settle: Storage["settle"] = async (settlements) => {
+      await rollingBack;
+      finishClaim ??= await startClaim(claim);
+      return await storage.settle(settlements);
+    };
+    const acknowledge: Storage["acknowledge"] = async (fence, limits) => {
+      const held = (await storage.acknowledge(fence, limits))!;
+      return {
+        tx: held.tx,
+        finishAll: (settlements) => held.finishAll(settlements),
+        abandon: () => rollingBack = held.abandon(),
+        async finish(settlement) {
+          if (settlement.kind === "succeeded") return await held.finish(settlement);
+          rollingBack = held.abandon();
+          return (await settle([{ fence, settlement }]))[0]!;
+        },
+      };
+    };
+    // A renewal could happen to close the gap.
+    const renew: Storage["renew"] = (renewals) => Promise.resolve(new Set(renewals.map(({ fence }) => fence.id)));
+    let reports = 0;
+    const outbox = given.outbox([
+      onOrder("stock", async (_, ctx) => {
+        const { client } = await ctx.transaction();
+        await given.note(client, "undone");
+        await takeTime(LEASE_MS);
+        await fail(given, client);
+      }, { lease: { milliseconds: LEASE_MS }, maxAttempts: 1, onFailure: () => void reports++, ...options }),
+    ], { storage: given.changed({ acknowledge, settle, renew }) });
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    assert.deepEqual(await finishClaim!(), []);
+    const { status, attempts, lapses } = await given.row();
+    assert.deepEqual([status, attempts, lapses, reports, await given.notes()], ["dead", 1, 0, 1, []]);
+  };
+}
+
+const throwing = () => Promise.reject(new PermanentFailure("the file is damaged"));
+const hanging = () => new Promise(() => {});
+const timeout = { milliseconds: 2 * LEASE_MS };
+
+export const takeoverCases: Cases = {
+  "a thrown error is recorded": keepsFailure(throwing),
+  "an eager attempt's error is recorded": keepsFailure(throwing, { eager: true }),
+  "a failed statement is recorded": keepsFailure((given, client) => given.fail(client)),
+  "a timeout is recorded": keepsFailure(hanging, { timeout }),
+  "an ordered receiver's timeout is recorded": keepsFailure(hanging, { timeout, ordered: true }),
+
+  "a failed commit is recorded": async (given) => {
+    if (given.dialect !== "postgres") return;
+    const table = given.database.table("checked_at_commit");
+    await given.database.query(`create table ${table} (id int unique deferrable initially deferred)`);
+    await keepsFailure((_, client) => given.database.execute(client, `insert into ${table} values (1), (1)`))(given);
+    await given.database.query(`drop table ${table}`);
+  },
+
+  "a claim takes over only the rows that their holder has not settled": async (given) => {
+    if (given.oneWriter) return;
+    const { storage } = given;
+    await given.fire(given.outbox([onOrder("stock", () => {})]), order(1), order(2));
+    const [settled, left] = await storage.claim({
+      ...REQUEST,
+      worker: "slow",
+      receivers: [{ key: "stock", leaseMs: 1 }],
+    });
+    await takeTime(5);
+    const finishClaim = await startClaim(() => storage.claim(REQUEST));
+    const settlement = { kind: "retryAt", delayMs: 60_000, error: "no" } as const;
+    assert.deepEqual(await storage.settle([{ fence: settled!.fence, settlement }]), ["applied"]);
+    const taken = await finishClaim();
+    assert.deepEqual(taken.map(({ fence, lapses }) => [fence.id, lapses]), [[left!.fence.id, 1]]);
+    assert.deepEqual(await storage.settle([{ fence: left!.fence, settlement }]), ["lost"]);
+    assert.deepEqual(await storage.settle([{ fence: taken[0]!.fence, settlement }]), ["applied"]);
+    assert.deepEqual((await given.rows()).map(({ lapses }) => lapses), [0, 1]);
+  },
+
+  "a crashed worker's claim is waited for once": async (given) => {
+    const { storage } = given;
+    await given.fire(given.outbox([onOrder("stock", () => {})]), order(1), order(2));
+    if (given.oneWriter) return;
+    await storage.claim({ ...REQUEST, worker: "crashed", receivers: [{ key: "stock", leaseMs: 1 }] });
+    await takeTime(5);
+    await storage.claim({ ...REQUEST, limit: 1 });
+    await startClaim(() => storage.claim(REQUEST));
+    assert.deepEqual((await given.rows()).map(({ claimedBy }) => claimedBy), ["rival", "rival"]);
+  },
+
+  "a consumer's failure is recorded": async (given) => {
+    if (given.oneWriter) return;
+    await receiveMessage(billing(given, () => Promise.reject(new Error("first"))), message());
+    await comeDue(given);
+    const claim = (worker: string) =>
+      given.storage.inbox.claim({ consumer: "billing", worker, limit: 1, leaseMs: 60_000, outside: false });
+    const [held] = await claim("slow");
+    await lapse(given);
+    const finishClaim = await startClaim(() => claim("rival"));
+    await given.storage.inbox.settle(held!.fence, {
+      kind: "parked",
+      counted: true,
+      wait: { ms: 60_000 },
+      error: "late",
+    });
+    assert.deepEqual(await finishClaim(), []);
+    assert.deepEqual((await inbox(given)).map((row) => [row.attempts, row.lapses, row.last_error]), [[2, 0, "late"]]);
+  },
+};
