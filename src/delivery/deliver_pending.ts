@@ -125,6 +125,8 @@ export interface DueRequest extends DeliveryPipelineOptions {
   readonly orphanAfterMs: number;
   readonly lane: LaneSelection;
   readonly stop: AbortSignal | undefined;
+  /** Wraps the delivery of each claim. Its error ends the call. */
+  readonly aroundClaim?: (claim: ClaimResult, deliver: () => Promise<unknown>) => Promise<void>;
 }
 
 /** Claims and delivers until nothing is due. This is the loop behind `deliverPending` and `drainOutbox`. */
@@ -159,7 +161,8 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
-    await pipeline.deliver(claim, { signal: stop });
+    const deliverClaim = (): Promise<unknown> => pipeline.deliver(claim, { signal: stop });
+    await (request.aroundClaim?.(claim, deliverClaim) ?? deliverClaim());
     if (once) {
       await replaceReleasedRows(pipeline, claim.rows.length, stop);
       break;

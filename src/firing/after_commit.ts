@@ -9,6 +9,8 @@ import { maskDetail, maskOf } from "../retry/private_values.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
+import { ChainStep, outsideChain, stepName } from "./chain.ts";
+import { isFirstTime } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
@@ -39,10 +41,12 @@ export interface OnCommitCall {
 export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   if (fired.length === 0) return;
   const keepAlive = requestKeepAlive(core);
-  const running = keptAlive(keepAlive, () => startAfterCommit(core, fired));
-  if (running === undefined) return;
   // If the host refused to keep the process alive, only waiting protects the work.
-  if (keepAlive === undefined && core.settings.afterCommit !== "background") return await running;
+  const isAwaited = keepAlive === undefined && core.settings.afterCommit !== "background";
+  const start = (): Promise<void> | undefined => startAfterCommit(core, fired);
+  const running = isAwaited ? start() : outsideChain(() => keptAlive(keepAlive, start));
+  if (running === undefined) return;
+  if (isAwaited) return await running;
   trackInBackground(core.background, running);
 }
 
@@ -81,18 +85,31 @@ function wake(core: Core, fired: readonly AfterCommit[]): void {
 
 async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   reportFired(core, fired);
-  // Claim eager rows before waking the relays, which would otherwise race for them.
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
-  let attempt: (() => Promise<void>) | undefined;
-  if (eager.length > 0) {
-    try {
-      const keys = new Set(eager.flatMap((one) => one.eagerKeys));
-      attempt = await core.eager(eager.map((one) => one.eventId), [...keys]);
-    } catch (error) {
-      log.warn("could not claim eager deliveries ({error}); the relay will deliver them", { error: errorType(error) });
+  const eagerStep = eager[0] &&
+    new ChainStep(stepName(eager[0].eventName, eager[0].eagerKeys.join('", "')), { isEager: true });
+  if (eagerStep?.refusal) logCycle(core, "warn", "eager deliveries were left to the relay", eagerStep.refusal);
+  if (eagerStep && !eagerStep.refusal) await eagerStep.run(() => wakeAndDeliver(core, eager));
+  else wake(core, fired);
+  for (const event of fired) {
+    for (const receiver of event.onCommit) {
+      const step = new ChainStep(stepName(event.eventName, receiver.receiverKey));
+      if (step.refusal) logCycle(core, "error", "on-commit receivers were skipped", step.refusal);
+      else await step.run(receiver.call).catch((error) => logOnCommitFailure(core, event, receiver, error));
     }
   }
-  wake(core, fired);
+}
+
+/** Claims eager rows before waking the relays, which would otherwise race for them. */
+async function wakeAndDeliver(core: Core, eager: readonly AfterCommit[]): Promise<void> {
+  let attempt: (() => Promise<void>) | undefined;
+  try {
+    const keys = new Set(eager.flatMap((one) => one.eagerKeys));
+    attempt = await core.eager(eager.map((one) => one.eventId), [...keys]);
+  } catch (error) {
+    log.warn("could not claim eager deliveries ({error}); the relay will deliver them", { error: errorType(error) });
+  }
+  wake(core, eager);
   try {
     if (attempt !== undefined) await attempt();
   } catch (error) {
@@ -100,15 +117,10 @@ async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
       error: errorType(error),
     });
   }
-  for (const event of fired) {
-    for (const receiver of event.onCommit) {
-      try {
-        await receiver.call();
-      } catch (error) {
-        logOnCommitFailure(core, event, receiver, error);
-      }
-    }
-  }
+}
+
+function logCycle(core: Core, level: "warn" | "error", effect: string, { message }: RangeError): void {
+  if (isFirstTime(core, `${effect} ${message}`)) log[level](`${effect}. {reason}`, { reason: message });
 }
 
 function logOnCommitFailure(

@@ -12,6 +12,7 @@ import type { NewDelivery, NewEvent } from "../storage/records.ts";
 import { uuidv7 } from "../util/uuid.ts";
 import type { OnCommitCall } from "./after_commit.ts";
 import { ambient, type Cause, correlationOf, NO_SCOPE, type ScopeValues, suppressionOf } from "./ambient.ts";
+import { ChainStep, stepName } from "./chain.ts";
 import { buildDeliveries, immediateDeliveries } from "./deliveries.ts";
 import { warnOfDroppedFields } from "./dropped_field_warning.ts";
 import type { FireAllOptions } from "./options.ts";
@@ -240,7 +241,9 @@ export async function runInline(scope: TxScope, { row, receivers, decoded }: Pre
   for (const receiver of receivers) {
     if (receiver.policy.mode !== "inline") continue;
     try {
-      await new InlineContext(scope.core, row, receiver.key, scope).run(receiver, decoded);
+      const step = new ChainStep(stepName(row.name, receiver.key), { transaction: scope });
+      if (step.refusal) throw step.refusal;
+      await step.run(() => new InlineContext(scope.core, row, receiver.key, scope).run(receiver, decoded));
     } catch (veto) {
       await scope.doom(veto);
       throw veto;

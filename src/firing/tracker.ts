@@ -32,6 +32,11 @@ export class Tracker {
     return this.#pending > 0 || this.#failed !== undefined;
   }
 
+  /** How many pieces of tracked work have yet to finish. */
+  get pendingCount(): number {
+    return this.#pending;
+  }
+
   /** Waits until no work is pending. */
   async quiet(): Promise<void> {
     while (this.#pending > 0) {

@@ -24,15 +24,15 @@ export interface FiringSource {
   fireIn<R>(work: (scope: TxScope) => Promise<R>, callsBack?: boolean): Promise<R>;
 }
 
-/** The fires that enclose the current code. An inline receiver may set a savepoint during its own fire. */
-const enclosingFires = new AsyncLocalStorage<ReadonlySet<Fire>>();
+/** The innermost fire around the current code. An inline receiver may set a savepoint during its own fire. */
+const enclosingFire = new AsyncLocalStorage<Fire>();
 
 /** A fire in progress. */
 interface Fire {
   done: Promise<unknown> | undefined;
+  /** The fire whose callback started this one. */
+  readonly outer: Fire | undefined;
 }
-
-const NONE: readonly Fire[] = [];
 
 /** The scopes of the library's own transactions that are still open, by `keyOf` their client. */
 const ownScopes = new WeakMap<object, TxScope>();
@@ -52,7 +52,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   readonly #ownKey: object | undefined;
   readonly #tracker = new Tracker();
   #veto: { readonly reason: unknown } | undefined;
-  #fires: readonly Fire[] = NONE;
+  #fires: Set<Fire> | undefined;
   #savepointIsOpen = false;
   #isAbandoned = false;
   #closed = false;
@@ -90,17 +90,15 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     const work = this.#joined && this.core.name !== undefined ? this.#inOwnDatabase(given) : given;
     return this.track(async () => {
       this.#requireNoOpenSavepoint("fire in");
-      const fire: Fire = { done: undefined };
+      const fire: Fire = { done: undefined, outer: callsBack ? enclosingFire.getStore() : undefined };
       const scope = this as unknown as TxScope;
-      const fired = callsBack
-        ? enclosingFires.run(new Set([...enclosingFires.getStore() ?? [], fire]), work, scope)
-        : work(scope);
+      const fired = callsBack ? enclosingFire.run(fire, work, scope) : work(scope);
       fire.done = fired;
-      this.#fires = this.#fires.length === 0 ? [fire] : [...this.#fires, fire];
+      (this.#fires ??= new Set()).add(fire);
       try {
         return await fired;
       } finally {
-        this.#fires = this.#fires.length === 1 ? NONE : this.#fires.filter((one) => one !== fire);
+        this.#fires.delete(fire);
       }
     });
   }
@@ -144,6 +142,11 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   /** The first veto, if any. */
   get veto(): { readonly reason: unknown } | undefined {
     return this.#veto;
+  }
+
+  /** How many fires and savepoints the commit has yet to wait for. */
+  get pendingCount(): number {
+    return this.#tracker.pendingCount;
   }
 
   /** Waits for pending work. */
@@ -200,8 +203,9 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
 
   async #savepoint<R>(work: (tx: TxScope<Client>) => Promise<R> | R): Promise<R> {
     // Let unawaited fires finish first, except those enclosing this call, which would deadlock.
-    const enclosing = enclosingFires.getStore();
-    await Promise.allSettled(this.#fires.filter((fire) => !enclosing?.has(fire)).map((fire) => fire.done));
+    const others = new Set(this.#fires);
+    for (let fire = enclosingFire.getStore(); fire !== undefined; fire = fire.outer) others.delete(fire);
+    await Promise.allSettled([...others].map((fire) => fire.done));
     const { result, fired } = await this.storageTx.savepoint(async (storageTx) => {
       const scope = new TxScope(this.core, storageTx, this.#joined);
       return { result: await runScope(scope, work), fired: scope.afterCommit };

@@ -1,0 +1,115 @@
+// Limits chains of receivers that a caller waits for. An inline, on-commit or eager receiver that fires an event waits
+// for that event's receivers in turn, so a cycle would use ever more memory and never return.
+
+import { AsyncLocalStorage } from "node:async_hooks";
+
+/** The most steps that may wait for one another. */
+export const MAX_CHAIN_DEPTH = 1_000;
+
+// A cycle that fires several events at once fills the memory long before it is deep. So steps that repeat their
+// receiver for the tenth time are also limited in number. Shallow or sequential fan-out is not.
+const DEEP_REPEATS = 10;
+const MAX_DEEP_STEPS = 10_000;
+/** An eager step holds a whole pipeline, and refusing it only leaves its work to the relay. */
+const MAX_DEEP_EAGER_STEPS = 1_000;
+
+/** The most steps that an error lists. */
+const MAX_NAMED_STEPS = 10;
+
+/** A transaction, which also waits for the fires that its inline receivers did not await. */
+interface Waiter {
+  readonly pendingCount: number;
+}
+
+/** What all steps that descend from the same first step share. */
+interface Chain {
+  deepStarted: number;
+  deepRunning: number;
+  /** Set once a limit is reached. No receiver may then repeat, or each other branch would run to the limit too. */
+  overflow: RangeError | undefined;
+}
+
+const currentStep = new AsyncLocalStorage<ChainStep | undefined>();
+
+/** One call of a receiver, as the next step of the chain that the current code belongs to. */
+export class ChainStep {
+  /** Why this step must not run, if so. */
+  readonly refusal: RangeError | undefined;
+  readonly #name: string;
+  readonly #transaction: Waiter | undefined;
+  readonly #chain: Chain;
+  readonly #isDeep: boolean;
+  #caller = currentStep.getStore();
+  #isRunning = false;
+
+  constructor(name: string, { transaction, isEager }: { transaction?: Waiter; isEager?: boolean } = {}) {
+    this.#name = name;
+    this.#transaction = transaction;
+    const callers = ChainStep.#waitingFor(this);
+    const repeats = callers.filter((caller) => caller === name).length;
+    const chain = this.#caller ? this.#caller.#chain : { deepStarted: 0, deepRunning: 0, overflow: undefined };
+    this.#chain = chain;
+    this.#isDeep = repeats >= DEEP_REPEATS;
+    const unfinished = Math.max(chain.deepRunning, Math.min(chain.deepStarted, transaction?.pendingCount ?? 0));
+    const maxUnfinished = isEager ? MAX_DEEP_EAGER_STEPS : MAX_DEEP_STEPS;
+    const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
+    // Only a receiver that repeats is part of the cycle. Others still get their events.
+    if (isAtLimit && repeats > 0) chain.overflow ??= cycleError([name, ...callers]);
+    this.refusal = repeats > 0 ? chain.overflow : undefined;
+  }
+
+  /** The error, if any step of this chain was refused. */
+  get overflow(): RangeError | undefined {
+    return this.#chain.overflow;
+  }
+
+  /** Runs the step's work. The receivers that it causes become the next steps. */
+  async run<R>(work: () => R): Promise<Awaited<R>> {
+    this.#isRunning = true;
+    if (this.#isDeep) {
+      this.#chain.deepStarted++;
+      this.#chain.deepRunning++;
+    }
+    try {
+      return await currentStep.run(this, work);
+    } finally {
+      this.#isRunning = false;
+      if (this.#isDeep) this.#chain.deepRunning--;
+    }
+  }
+
+  /**
+   * Names the callers that still wait for a step, nearest first, and unlinks the rest. So a receiver that fires from a
+   * timer, after it has returned, begins a new chain.
+   */
+  static #waitingFor(last: ChainStep): string[] {
+    const names: string[] = [];
+    let step = last;
+    while (step.#caller && (step.#caller.#isRunning || step.#caller.#transaction?.pendingCount)) {
+      step = step.#caller;
+      names.push(step.#name);
+    }
+    step.#caller = undefined;
+    return names;
+  }
+}
+
+/** Starts work that the current receiver does not wait for. */
+export function outsideChain<R>(work: () => R): R {
+  return currentStep.getStore() === undefined ? work() : currentStep.run(undefined, work);
+}
+
+/** How an error names a receiver's call. */
+export function stepName(eventName: string, receiverKey: string): string {
+  return `event "${eventName}" -> receiver "${receiverKey}"`;
+}
+
+/** The error for a chain that has reached a limit, given its steps' names from the last to the first. */
+export function cycleError(names: readonly string[]): RangeError {
+  const length = names.indexOf(names[0]!, 1);
+  const cycle = names.slice(0, length > 0 ? Math.min(length, MAX_NAMED_STEPS) : MAX_NAMED_STEPS).reverse();
+  return new RangeError(
+    `Cannot continue a cycle of receivers after ${names.length - 1} steps: ${cycle.join(" -> ")} -> and so on. ` +
+      "Fire only when something has changed, or repeat the work with a durable receiver that has a due time",
+  );
+}

@@ -1,0 +1,127 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { createClient } from "@libsql/client";
+import {
+  createOutbox,
+  type CreateOutboxOptions,
+  deliverPending,
+  type DeliveryContext,
+  drainOutbox,
+  event,
+  fire,
+  fireAll,
+  type Outbox,
+  type Receiver,
+  receiver,
+} from "../../../mod.ts";
+import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { upTo } from "../../suite/outbox/given.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+
+const Ping = event<{ depth: number }>("ping");
+const Pong = event<{ depth: number }>("pong");
+const ping = Ping({ depth: 1 });
+const CYCLE = /cycle of receivers after \d+ steps: event "ping" -> receiver "echo" -> and so on\. Fire only when/;
+const inline = { mode: "inline" } as const;
+const onCommit = { mode: "on-commit" } as const;
+
+function open(receivers: Receiver[], settings: CreateOutboxOptions["settings"] = {}): Outbox {
+  const storage = libsqlStorage(createClient({ url: ":memory:" }));
+  return createOutbox({ storage, receivers, settings: { warnOutsideTransaction: false, ...settings } });
+}
+
+async function owed({ storage }: Outbox): Promise<number> {
+  return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
+}
+
+describe("a cycle of receivers", () => {
+  const ways: Record<string, (ctx: DeliveryContext) => unknown> = {
+    "fires into its context": (ctx) => fire(ctx, ping),
+    "fires into its transaction": async (ctx) => fire(await ctx.transaction(), ping),
+    "fires in a savepoint": async (ctx) => (await ctx.transaction()).savepoint((tx) => fire(tx, ping)),
+    "fires two events": (ctx) => fireAll(ctx, [ping, ping]),
+    "does not await its fire": (ctx) => void fire(ctx, ping),
+    "fires again after the error": (ctx) => fire(ctx, ping).catch(() => fire(ctx, ping)),
+    "fires twice at once": (ctx) => Promise.all([fire(ctx, ping), fire(ctx, ping)]),
+    "fires twice and awaits neither": (ctx) => void [fire(ctx, ping), fire(ctx, ping)],
+  };
+  for (const [way, echo] of Object.entries(ways)) {
+    it(`rolls back if an inline receiver ${way}`, async () => {
+      await using outbox = open([receiver(Ping, "echo", (_, ctx) => echo(ctx), inline)]);
+      await assert.rejects(fire(outbox, ping), { name: "RangeError", message: CYCLE });
+      assert.deepEqual(await outbox.storage.findEvents({}), []);
+    });
+  }
+
+  it("skips only the on-commit receiver that repeats, and keeps durable work", async () => {
+    const logs = await recordLogs();
+    let seen = 0;
+    await using outbox: Outbox = open([
+      receiver(Ping, "echo", () => outbox.transaction((tx) => fireAll(tx, [ping, ping])), onCommit),
+      receiver(Ping, "watch", () => void seen++, onCommit),
+      receiver(Ping, "durable", () => {}),
+    ]);
+    await fire(outbox, ping);
+    assert.deepEqual([seen, await owed(outbox)], [2001, 2001]);
+    assert.deepEqual(logs.lines("error", "firing").map((line) => CYCLE.test(line)), [true]);
+  });
+
+  it("leaves an eager delivery owed, from which the chain goes on", async () => {
+    const logs = await recordLogs();
+    let reached = 0;
+    await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
+      if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
+    }, { eager: true })]);
+    await fire(outbox, ping);
+    assert.deepEqual([reached, await owed(outbox)], [1000, 1]);
+    assert.match(logs.lines("warning", "firing").join(), CYCLE);
+    await deliverPending(outbox);
+    assert.deepEqual([reached, await owed(outbox)], [1100, 0]);
+  });
+
+  it("returns if an eager receiver fires two events", async () => {
+    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fireAll(ctx, [ping, ping]), { eager: true })]);
+    await fire(outbox, ping);
+    assert.ok(await owed(outbox) > 0);
+  });
+
+  for (const eager of [false, true]) {
+    for (const mode of ["inline", "on-commit", "durable"] as const) {
+      it(`ends drainOutbox, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
+        await using outbox = open([
+          receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), { eager }),
+          receiver(Pong, "answer", (_, ctx) => fire(ctx, ping), { mode }),
+        ]);
+        await fire(outbox, ping);
+        await assert.rejects(drainOutbox(outbox), { name: "RangeError", message: /receiver "(echo|answer)"/ });
+      });
+    }
+  }
+
+  for (const mode of ["inline", "on-commit", "durable"] as const) {
+    it(`is not seen in a wide fan-out to ${mode} receivers`, async () => {
+      const width = mode === "inline" ? 11_000 : 1_100;
+      let calls = 0;
+      await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
+        calls++;
+        if (depth === 1) await Promise.all(upTo(width).map(() => fire(ctx, Ping({ depth: 2 }))));
+      }, { mode })], { batchSize: 1 });
+      await fire(outbox, ping);
+      await drainOutbox(outbox);
+      assert.equal(calls, width + 1);
+    });
+  }
+
+  for (const afterCommit of ["await", "background"] as const) {
+    it(`goes on if no caller waits for it, with afterCommit "${afterCommit}"`, async () => {
+      const done = Promise.withResolvers<void>();
+      await using outbox: Outbox = open([receiver(Ping, "echo", ({ depth }): unknown => {
+        const next = () => fire(outbox, Ping({ depth: depth + 1 }));
+        if (depth === 1100) return done.resolve();
+        return afterCommit === "await" ? void setTimeout(next) : next().then(() => done.promise);
+      }, onCommit)], { afterCommit });
+      await fire(outbox, ping);
+      await done.promise;
+    });
+  }
+});
