@@ -136,7 +136,9 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
 
   /** Drops the post-commit work of vetoed events. */
   forget(eventIds: readonly string[]): void {
-    this.afterCommit = this.afterCommit.filter((one) => !eventIds.includes(one.eventId));
+    // Our own scope commits nothing after a veto, and filtering for each of many failing fires would take long.
+    if (this.#veto && !this.#joined) this.afterCommit = [];
+    else this.afterCommit = this.afterCommit.filter((one) => !eventIds.includes(one.eventId));
   }
 
   /** The first veto, if any. */
