@@ -137,6 +137,12 @@ export const postgresMutants: readonly Mutant[] = [
       OUTBOX,
     ],
     [
+      "Postgres: claims of a message have distinct timestamps",
+      "greatest(${claim.now}, ${row}.claimed_at + interval '1 microsecond')",
+      "${claim.now}",
+      cases("inbox"),
+    ],
+    [
       "Postgres: a lapse is counted",
       "${row}.lapses + (",
       "${row}.lapses + 0 * (",
@@ -575,12 +581,6 @@ export const postgresMutants: readonly Mutant[] = [
       cases("inbox"),
     ],
     ["Postgres: an open message keeps its row locked", "for no key update\n        ) held", ") held", cases("inbox")],
-    [
-      "Postgres: claims of a message have distinct timestamps",
-      "greatest(${now}, message.claimed_at + interval '1 microsecond')",
-      "${now}",
-      cases("inbox"),
-    ],
   ]),
   ...mutantsOf(
     "src/storage/postgres/connection/pending_transactions.ts",
