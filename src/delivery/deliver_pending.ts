@@ -125,8 +125,8 @@ export interface DueRequest extends DeliveryPipelineOptions {
   readonly orphanAfterMs: number;
   readonly lane: LaneSelection;
   readonly stop: AbortSignal | undefined;
-  /** Wraps the delivery of each claim. Its error ends the call. */
-  readonly aroundClaim?: (claim: ClaimResult, deliver: () => Promise<unknown>) => Promise<void>;
+  /** Called with each claim before it is delivered. */
+  readonly onClaimed?: (claim: ClaimResult) => void;
 }
 
 /** Claims and delivers until nothing is due. This is the loop behind `deliverPending` and `drainOutbox`. */
@@ -160,9 +160,9 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     let claim: ClaimResult = due;
     // A test that delivers inside its own transaction must not orphan other receivers' rows.
     if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
+    request.onClaimed?.(claim);
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
-    const deliverClaim = (): Promise<unknown> => pipeline.deliver(claim, { signal: stop });
-    await (request.aroundClaim?.(claim, deliverClaim) ?? deliverClaim());
+    await pipeline.deliver(claim, { signal: stop });
     if (once) {
       await replaceReleasedRows(pipeline, claim.rows.length, stop);
       break;

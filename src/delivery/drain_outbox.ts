@@ -6,13 +6,12 @@ import { commitWatcherOf } from "../firing/commit_watcher.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { deliverDue } from "./deliver_pending.ts";
+import { DrainedChains } from "./drained_chains.ts";
 import { workerName } from "../util/worker_name.ts";
 import { isShown, writeRecord } from "../util/console_log.ts";
 import { isFirstTime } from "../util/once.ts";
 import { hasSimulatedTransactions } from "../util/simulated_transactions.ts";
 import { isTest } from "../util/test_mode.ts";
-import { ChainStep } from "../firing/chain.ts";
-import { DrainedChains } from "./drained_chains.ts";
 
 /** Options of {@linkcode drainOutbox}. */
 export interface DrainOutboxOptions {
@@ -36,7 +35,6 @@ export interface DrainOutboxOptions {
  * roll them all back; nothing is waited for or orphaned
  * @returns attempt counts by resulting status
  * @throws {TypeError} for a joined transaction that cannot deliver: any on MySQL, and most ORMs' on Postgres
- * @throws {RangeError} when receivers fire in a cycle, 1,000 deep; the remaining deliveries stay owed
  * @throws the database's error if it is unreachable
  *
  * @example A receiver that always fails
@@ -74,31 +72,22 @@ async function drain({ core, within }: DeliveryTarget, options: DrainOutboxOptio
   // Post-commit work needs a connection, and the caller's transaction may hold the only one.
   if (!within) await commitWatcherOf(core).flush();
   const { durableKeys, receivers } = core.registry;
-  const chains = new DrainedChains();
-  // A cycle of eager receivers stops by itself, but leaves a delivery with which the drain would start it again.
-  const step = new ChainStep("drainOutbox");
-  const counts = await step.run(() =>
-    deliverDue({ core, within }, {
-      worker: workerName(),
-      limit: core.settings.batchSize,
-      once: false,
-      concurrency: 1,
-      orphanAfterMs: 0,
-      ignoreBackoff: true,
-      countsEveryFailure: true,
-      lane: null,
-      // An uncommitted task is only postponed, so with a later `now` it would be claimed forever.
-      ...within && { receivers: durableKeys.filter((key) => receivers.get(key)!.policy.site !== "task") },
-      claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
-      stop: options.signal,
-      async aroundClaim({ rows }, deliver) {
-        chains.onClaimed(rows);
-        await deliver();
-        const overflow = chains.overflow ?? step.overflow;
-        if (overflow) throw overflow;
-      },
-    })
-  );
+  const chains = new DrainedChains(core);
+  const counts = await deliverDue({ core, within }, {
+    worker: workerName(),
+    limit: core.settings.batchSize,
+    once: false,
+    concurrency: 1,
+    orphanAfterMs: 0,
+    ignoreBackoff: true,
+    countsEveryFailure: true,
+    lane: null,
+    // An uncommitted task is only postponed, so with a later `now` it would be claimed forever.
+    ...within && { receivers: durableKeys.filter((key) => receivers.get(key)!.policy.site !== "task") },
+    claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
+    stop: options.signal,
+    onClaimed: ({ rows }) => chains.onClaimed(rows),
+  });
   if (!within && Object.keys(counts).length === 0) warnOfUncommittedEvents(core);
   return counts;
 }

@@ -1,18 +1,27 @@
-import { cycleError, MAX_CHAIN_DEPTH, stepName } from "../firing/chain.ts";
+import type { Core } from "../core.ts";
+import { describeCycle, MAX_CHAIN_DEPTH, stepName } from "../firing/chain.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
+import { logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
 import { uuidv7 } from "../util/uuid.ts";
 
+const log = logger(["delivery"]);
+
 /**
- * Finds durable receivers that keep firing each other's events, which `drainOutbox` would deliver forever.
+ * Warns of durable receivers that keep firing each other's events, which `drainOutbox` would deliver forever. It does
+ * not stop them, because a long chain may still end, as when a receiver fires an event for its next page.
  *
  * The events of a chain share a correlation id. It is one step deeper whenever a claim has an event that was fired after
  * the previous step's claim. Causation ids would lose the trail at events that the drain does not deliver itself.
  */
 export class DrainedChains {
-  /** Set once a chain is too deep. */
-  overflow: RangeError | undefined;
+  readonly #core: Core;
   /** By correlation id. Times are event ids, which increase. */
   readonly #chains = new Map<string, { readonly steps: string[]; lastStepAt: string }>();
+
+  constructor(core: Core) {
+    this.#core = core;
+  }
 
   /** Takes each claim's rows before they run. */
   onClaimed(rows: readonly ClaimedDelivery[]): void {
@@ -20,11 +29,15 @@ export class DrainedChains {
     for (const { event: { id, name, causationId, correlationId }, receiverKey } of rows) {
       if (causationId === null || correlationId === null) continue;
       const chain = this.#chains.get(correlationId) ?? { steps: [], lastStepAt: "" };
-      if (id < chain.lastStepAt || id > now) continue;
+      if (id < chain.lastStepAt || id > now || chain.steps.length > MAX_CHAIN_DEPTH) continue;
       this.#chains.set(correlationId, chain);
       chain.lastStepAt = now;
       chain.steps.push(stepName(name, receiverKey));
-      if (chain.steps.length > MAX_CHAIN_DEPTH) this.overflow ??= cycleError(chain.steps.toReversed());
+      if (chain.steps.length > MAX_CHAIN_DEPTH && isFirstTime(this.#core, "drainOutbox in a cycle")) {
+        log.warn("drainOutbox may never return, because it is still in {cycle}", {
+          cycle: describeCycle(chain.steps.toReversed()),
+        });
+      }
     }
   }
 }

@@ -54,13 +54,10 @@ export class ChainStep {
     const maxUnfinished = isEager ? MAX_DEEP_EAGER_STEPS : MAX_DEEP_STEPS;
     const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
     // Only a receiver that repeats is part of the cycle. Others still get their events.
-    if (isAtLimit && repeats > 0) chain.overflow ??= cycleError([name, ...callers]);
+    if (isAtLimit && repeats > 0) {
+      chain.overflow ??= new RangeError(`Cannot continue ${describeCycle([name, ...callers])}`);
+    }
     this.refusal = repeats > 0 ? chain.overflow : undefined;
-  }
-
-  /** The error, if any step of this chain was refused. */
-  get overflow(): RangeError | undefined {
-    return this.#chain.overflow;
   }
 
   /** Runs the step's work. The receivers that it causes become the next steps. */
@@ -104,12 +101,10 @@ export function stepName(eventName: string, receiverKey: string): string {
   return `event "${eventName}" -> receiver "${receiverKey}"`;
 }
 
-/** The error for a chain that has reached a limit, given its steps' names from the last to the first. */
-export function cycleError(names: readonly string[]): RangeError {
+/** Names a long chain's cycle and the remedy, given its steps' names from the last to the first. */
+export function describeCycle(names: readonly string[]): string {
   const length = names.indexOf(names[0]!, 1);
   const cycle = names.slice(0, length > 0 ? Math.min(length, MAX_NAMED_STEPS) : MAX_NAMED_STEPS).reverse();
-  return new RangeError(
-    `Cannot continue a cycle of receivers after ${names.length - 1} steps: ${cycle.join(" -> ")} -> and so on. ` +
-      "Fire only when something has changed, or repeat the work with a durable receiver that has a due time",
-  );
+  return `a cycle of receivers after ${names.length - 1} steps: ${cycle.join(" -> ")} -> and so on. ` +
+    "Fire only when something has changed, or repeat the work with a durable receiver that has a due time";
 }

@@ -87,13 +87,19 @@ describe("a cycle of receivers", () => {
 
   for (const eager of [false, true]) {
     for (const mode of ["inline", "on-commit", "durable"] as const) {
-      it(`ends drainOutbox, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
+      it(`is named but drained to its end, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
+        const logs = await recordLogs();
+        let reached = 0;
         await using outbox = open([
           receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), { eager }),
-          receiver(Pong, "answer", (_, ctx) => fire(ctx, ping), { mode }),
+          receiver(Pong, "answer", async ({ depth }, ctx) => {
+            if ((reached = depth) < 1010) await fire(ctx, Ping({ depth: depth + 1 }));
+          }, { mode }),
         ]);
         await fire(outbox, ping);
-        await assert.rejects(drainOutbox(outbox), { name: "RangeError", message: /receiver "(echo|answer)"/ });
+        await drainOutbox(outbox);
+        assert.match(logs.problems().join(), /cycle of receivers .*receiver "(echo|answer)"/);
+        assert.equal(reached, 1010);
       });
     }
   }
