@@ -49,10 +49,12 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
   const recent = records.filter((record) => seenAtMs(record) + DECLARE_EVERY_MS > nowMs - REPORTED_FOR_MS);
   const deleting = new Set(recent.filter(({ kind }) => kind === DELETES_SUCCESSES).map(({ name }) => name));
   const backfills = recent.filter((record) => record.app === app && record.kind === BACKFILLED);
-  // A web process and its worker may have different names, but then they have a receiver in common.
+  // A web process and its worker may have different names, but then they have a receiver in common, or it has none.
+  const isOurs = (profile: DatedProfile): boolean =>
+    profile.app === app || profile.receivers.length === 0 || overlaps(profile, ownProfile);
   const { ours = [], theirs = [] } = Object.groupBy(
     profilesOfKind(recent, "fires"),
-    (profile) => profile.app === app || overlaps(profile, ownProfile) ? "ours" : "theirs",
+    (profile) => isOurs(profile) ? "ours" : "theirs",
   );
 
   function doubtOf({ receiverKey, eventName, hasTargets }: StoredListing): Doubt | undefined {

@@ -234,6 +234,12 @@ export const missedEventCases: Cases = {
     assert.deepEqual(await gaps(worker), ["points missed 2"]);
   }),
 
+  "so does one with its own name and no receivers": inShop(async (shop) => {
+    const worker = await shop.worker([points], { app: "worker" });
+    await shop.fire(shop.process([], { app: "web" }), 2);
+    assert.deepEqual(await gaps(worker), ["points missed 2"]);
+  }),
+
   "a receiver that was removed starts afresh when it returns": inShop(async (shop) => {
     await shop.worker([mail, points]);
     const without = await shop.worker([mail]);
