@@ -105,7 +105,7 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
     stop,
     fitsDeadline: deadline?.fits,
   });
-  if (!target.within && !signal?.aborted) await searchForMissedEvents(core, counts, stop);
+  if (!target.within && !stop?.aborted) await searchForMissedEvents(core, counts, stop);
   return counts;
 }
 

@@ -23,6 +23,7 @@ import { buildOutbox } from "../../../../src/outbox.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../../../src/storage/sql/prune.ts";
 import { ManualClock } from "../../../../src/testing/manual_clock.ts";
+import { realSleep } from "../../../../src/util/clock.ts";
 import { uuidv7 } from "../../../../src/util/uuid.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { backgroundWork } from "../../../support/relay.ts";
@@ -238,6 +239,17 @@ export const missedEventCases: Cases = {
     const worker = await shop.worker([points], { app: "worker" });
     await shop.fire(shop.process([], { app: "web" }), 2);
     assert.deepEqual(await gaps(worker), ["points missed 2"]);
+  }),
+
+  "a pass that has reached its deadline leaves the search to the next": inShop(async (shop) => {
+    const worker = await shop.worker([receiver(Placed, "mail", () => realSleep(100)), points]);
+    await shop.fire(shop.process([mail]), 1);
+    shop.clock.advance({ minutes: 1 });
+    await deliverPending(worker, { deadline: { milliseconds: 50 } });
+    await backgroundWork(worker);
+    assert.equal(shop.warnings.length, 0);
+    await shop.pass(worker);
+    assert.equal(shop.warnings.length, 1);
   }),
 
   "a receiver that was removed starts afresh when it returns": inShop(async (shop) => {
