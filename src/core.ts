@@ -57,7 +57,7 @@ export interface Core<Client = unknown> {
   /** Starts the announcement and the upkeep tasks of `deliverPending` in the background, each if due. */
   readonly startUpkeep: () => void;
   /** Starts the search for missed events that follows `deliverPending`. Returns undefined if none is due. */
-  readonly searchAfterPass: (hasDelivered: boolean) => Promise<void> | undefined;
+  readonly searchAfterPass: (hasDelivered: boolean) => Promise<unknown> | undefined;
   /** Records, in the background, a success whose row is not kept. */
   readonly rememberSuccess: (receiverKey: string) => void;
   /** JSON text of the trace that a fire belongs to, or null. */

@@ -7,6 +7,8 @@ import { rejectionScope } from "../storage/shared/errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { isFirstTime } from "../util/once.ts";
 import { stateOf } from "../util/resettable_state.ts";
+import { idleAware } from "./idle_aware.ts";
+import type { UpkeepTask } from "./upkeep.ts";
 
 const log = logger(["relay"]);
 
@@ -25,6 +27,7 @@ export function missedEventWatchOf(core: Core): MissedEventWatch {
 /** No method rejects, because deliveries do not depend on the search. */
 class MissedEventWatch {
   readonly #core: Core;
+  readonly #searchInPass: UpkeepTask["run"];
   /** Where each logged gap began, by its listing's name. */
   #logged = new Map<string, string>();
   #isUnfinished = false;
@@ -34,11 +37,13 @@ class MissedEventWatch {
 
   constructor(core: Core) {
     this.#core = core;
+    this.#searchInPass = idleAware(core, (isIdle, signal) => this.#search(isIdle, PASS_LIMIT_MS, signal));
     this.#dueAt = core.clock.monotonic() + PASS_INTERVAL_MS;
   }
 
   async inRelay(isIdle: boolean, signal: AbortSignal): Promise<void> {
-    if (!isIdle || this.#isUnfinished) await this.#search(RELAY_LIMIT_MS, signal);
+    this.#postponePassSearch();
+    await this.#search(isIdle, RELAY_LIMIT_MS, signal);
   }
 
   /**
@@ -46,14 +51,20 @@ class MissedEventWatch {
    *
    * @param mayBeFirst whether a new process searches at once. An idle one on a schedule would pay for that every time.
    */
-  afterPass(mayBeFirst: boolean, signal: AbortSignal): Promise<void> | undefined {
+  afterPass(mayBeFirst: boolean, signal: AbortSignal): Promise<unknown> | undefined {
     const isDue = mayBeFirst && !this.#hasSearched || this.#core.clock.monotonic() >= this.#dueAt;
-    return isDue && !signal.aborted ? this.#search(PASS_LIMIT_MS, signal) : undefined;
+    if (!isDue || signal.aborted) return undefined;
+    this.#postponePassSearch();
+    return this.#searchInPass(signal);
   }
 
-  async #search(limitMs: number, signal: AbortSignal): Promise<void> {
+  #postponePassSearch(): void {
     this.#hasSearched = true;
     this.#dueAt = this.#core.clock.monotonic() + PASS_INTERVAL_MS;
+  }
+
+  async #search(isIdle: boolean, limitMs: number, signal: AbortSignal): Promise<void> {
+    if (isIdle && !this.#isUnfinished) return;
     try {
       const search = await MissedEventSearch.load(this.#core);
       await search.run(limitMs, signal);

@@ -15,8 +15,8 @@ export const diagnosisMutants: readonly Mutant[] = [
   ...mutantsOf("src/maintenance/missed_events.ts", TEST, [
     [
       "a relay looks for missed events",
-      "if (!isIdle || this.#isUnfinished)",
-      "if (!isIdle && this.#isUnfinished)",
+      "if (isIdle && !this.#isUnfinished)",
+      "if (isIdle || !this.#isUnfinished)",
       "a new receiver missed",
     ],
   ]),

@@ -252,6 +252,18 @@ export const missedEventCases: Cases = {
     assert.equal(shop.warnings.length, 1);
   }),
 
+  "idle passes stop searching until an event is fired": inShop(async (shop) => {
+    const worker = await shop.worker([points]);
+    const declarations = (): Promise<unknown> => coreOf(worker, "read").storage.applications.declarations();
+    for (const _ of upTo(2)) await shop.pass(worker);
+    const saved = await declarations();
+    await shop.pass(worker);
+    assert.deepEqual(await declarations(), saved);
+    await shop.fire(shop.process([]), 1);
+    await shop.pass(worker);
+    assert.equal(shop.warnings.length, 1);
+  }),
+
   "a receiver that was removed starts afresh when it returns": inShop(async (shop) => {
     await shop.worker([mail, points]);
     const without = await shop.worker([mail]);
