@@ -138,9 +138,18 @@ export class DeliveryPipeline implements Disposable {
       localSlots: localSlotsOf(core),
       onClaimable,
     });
-    const { keyCursor, orderingKeys } = shared;
-    this.fetcher = new Fetcher(core, { ...options, admission, limiter, pauses, keyCursor, within, now });
-    this.suspensions = new Suspensions(core, admission, shared, onClaimable);
+    const { keyCursor, orderingKeys, ambiguousFailures, recentDeliveries } = shared;
+    this.fetcher = new Fetcher(core, {
+      ...options,
+      admission,
+      limiter,
+      pauses,
+      keyCursor,
+      recentDeliveries,
+      within,
+      now,
+    });
+    this.suspensions = new Suspensions(core, admission, ambiguousFailures, recentDeliveries, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
     const forRunner = { leases, pauses, limiter, outage, openingOutage, scheduler, state: shared };
     const runner = this.runner = new AttemptRunner(core, resolved, forRunner);

@@ -2,13 +2,13 @@ import type { Core } from "../../core.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
-import { DEGRADED_AT } from "../scheduler/recent_deliveries.ts";
-import { deliveryStateOf } from "../state.ts";
+import { DEGRADED_AT, type RecentDeliveries } from "../admission/recent_deliveries.ts";
 import type { TargetClaimsDependencies } from "./target_claims.ts";
 
 const log = logger(["delivery"]);
 
 interface Options extends TargetClaimsDependencies {
+  readonly recentDeliveries: RecentDeliveries;
   claimById(receiverKey: string, id: string): Promise<ClaimedDelivery[]>;
   release(rows: readonly ClaimedDelivery[]): Promise<void>;
 }
@@ -66,8 +66,7 @@ export class BreakerClaims {
 
   /** A new process has seen too little to tell whether a last attempt fails in an outage, so it asks the database. */
   async #loadStoredFailures(rows: readonly ClaimedDelivery[]): Promise<void> {
-    const { admission, within } = this.#options;
-    const { recentDeliveries } = deliveryStateOf(this.#core);
+    const { admission, recentDeliveries, within } = this.#options;
     const lastRetries = rows.filter((row) =>
       row.attempts + 1 >= row.maxAttempts && !isFirstTry(row) &&
       admission.stateOf(row.receiverKey).receiver?.policy.circuitBreaker && !recentDeliveries.isFull(row)

@@ -8,6 +8,7 @@ import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
 import { kindOf, type PlannedClaim } from "../admission/policy.ts";
+import type { RecentDeliveries } from "../admission/recent_deliveries.ts";
 import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
@@ -52,6 +53,7 @@ export interface FetcherOptions {
 /** The collaborators of {@linkcode Fetcher}. */
 export interface FetcherDependencies extends TargetClaimsDependencies {
   readonly keyCursor: KeyCursor;
+  readonly recentDeliveries: RecentDeliveries;
 }
 
 /**

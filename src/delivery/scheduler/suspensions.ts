@@ -20,11 +20,10 @@ import type { Admission } from "../admission/admission.ts";
 import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
 import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
+import type { RecentDeliveries } from "../admission/recent_deliveries.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
-import type { DeliveryState } from "../state.ts";
 import type { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
-import type { RecentDeliveries } from "./recent_deliveries.ts";
 import { describeHttpStatus } from "../../util/http_status.ts";
 
 const log = logger(["delivery"]);
@@ -58,12 +57,18 @@ export class Suspensions {
   readonly #logThrottle = new LogThrottle();
 
   /** `onEndedEarly` is called when an operator's retry allows a probe. */
-  constructor(core: Core, admission: Admission, shared: DeliveryState, onEndedEarly: () => void) {
+  constructor(
+    core: Core,
+    admission: Admission,
+    ambiguous: AmbiguousFailures,
+    recent: RecentDeliveries,
+    onEndedEarly: () => void,
+  ) {
     this.#core = core;
     this.#admission = admission;
     this.#breaker = admission.options.breaker;
-    this.#ambiguous = shared.ambiguousFailures;
-    this.#recent = shared.recentDeliveries;
+    this.#ambiguous = ambiguous;
+    this.#recent = recent;
     this.deferrals = new DeferralWatcher(core, onEndedEarly);
   }
 

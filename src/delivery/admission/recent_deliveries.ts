@@ -1,7 +1,7 @@
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
-import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
-import { MAX_TARGETS } from "../admission/target_shares.ts";
+import { destinationOf, isFirstTry } from "./call_windows.ts";
+import { MAX_TARGETS } from "./target_shares.ts";
 
 const WINDOW = 20;
 /** A destination is degraded once so many of the deliveries in its window are failing. */
