@@ -14,7 +14,9 @@ import {
   overlaps,
   type Profile,
   profileOf,
+  ROUTE,
   type StoredListing,
+  type StoredRoute,
 } from "../shared/declarations.ts";
 
 const DAY_MS = 86_400_000;
@@ -42,6 +44,10 @@ interface DatedProfile extends Profile {
   readonly seenAtMs: number;
 }
 
+interface DatedRoute extends StoredRoute {
+  readonly seenAtMs: number;
+}
+
 /** This application's listings, including those of its other workers. */
 export function listingsIn(records: readonly DeclarationRecord[], core: Core, nowMs: number): Listing[] {
   const { app } = core.identity;
@@ -52,10 +58,14 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
   // A web process and its worker may have different names, but then they have a receiver in common, or it has none.
   const isOurs = (profile: DatedProfile): boolean =>
     profile.app === app || profile.receivers.length === 0 || overlaps(profile, ownProfile);
-  const { ours = [], theirs = [] } = Object.groupBy(
-    profilesOfKind(recent, "fires"),
-    (profile) => isOurs(profile) ? "ours" : "theirs",
-  );
+  const firing = profilesOfKind(recent, "fires");
+  const ours = firing.filter(isOurs);
+  // One with its own name and its own workers may be another application all the same.
+  const hasOwnWorkers = (name: string): boolean =>
+    name !== app && recent.some((record) => record.app === name && record.kind === "delivers");
+  const theirs = firing.filter((profile) => !isOurs(profile) || hasOwnWorkers(profile.app));
+  const routes = recent.filter((record) => record.kind === ROUTE && ours.some((one) => one.app === record.app))
+    .map((record): DatedRoute => ({ ...JSON.parse(record.definition), seenAtMs: seenAtMs(record) }));
 
   function doubtOf({ receiverKey, eventName, hasTargets }: StoredListing): Doubt | undefined {
     if (deleting.has(receiverKey) || !core.settings.keepSettled) return "deleted successes";
@@ -66,6 +76,9 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
   return storedListings(records, app).filter(({ stored }) => !stored.hasEnded).map(({ record, stored }) => {
     const doubt = doubtOf(stored);
     const backfill = doubt && backfills.find(({ name }) => name === record.name);
+    const unrepaired = backfill ? routes.filter((route) => route.seenAtMs > seenAtMs(backfill)) : routes;
+    const suspectedUntilMs = doubt &&
+      Math.max(lackedUntilMs(stored, ours), replacedUntilMs(stored, seenAtMs(record), doubt, unrepaired));
     return {
       name: record.name,
       receiverKey: stored.receiverKey,
@@ -73,7 +86,7 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
       listedAt: record.lastSeen,
       doubt,
       above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
-      below: doubt ? lowestIdAt(lackedUntilMs(stored, ours)) : ALL_EVENTS.below,
+      below: suspectedUntilMs === undefined ? ALL_EVENTS.below : lowestIdAt(suspectedUntilMs),
     };
   });
 }
@@ -88,6 +101,22 @@ function lackedUntilMs(listing: StoredListing, firing: readonly DatedProfile[]):
   const latest = new Map(oldestFirst.map((profile) => [profile.app, profile]));
   const lacking = [...latest.values()].filter((profile) => !lists(profile, listing));
   return Math.max(0, ...lacking.map(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS));
+}
+
+/**
+ * Like `lackedUntilMs`, for a process whose profile another has replaced. Nothing records when it stopped, so it may
+ * have fired until its next declaration was due.
+ */
+function replacedUntilMs(listing: StoredListing, listedAtMs: number, doubt: Doubt, all: readonly DatedRoute[]): number {
+  const routes = all.filter(({ eventName }) => eventName === listing.eventName);
+  const lacking = routes.filter(({ receiverKeys }) => !receiverKeys.includes(listing.receiverKey));
+  if (lacking.length === 0) return 0;
+  const lackedAtMs = Math.max(...lacking.map(({ seenAtMs }) => seenAtMs));
+  if (doubt === "no targets") return lackedAtMs + DECLARE_EVERY_MS;
+  // Here a needless backfill does harm. So the process must have fired since the listing, and counts until replaced.
+  if (lackedAtMs <= listedAtMs) return 0;
+  const later = routes.map(({ seenAtMs }) => seenAtMs).filter((ms) => ms > lackedAtMs);
+  return Math.min(lackedAtMs + DECLARE_EVERY_MS, ...later);
 }
 
 /**

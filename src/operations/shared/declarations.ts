@@ -44,6 +44,12 @@ export interface StoredListing {
   readonly hasEnded?: true;
 }
 
+/** The definition of a `ROUTE` row: an event, and the durable receivers that a firing process lists for it. */
+export interface StoredRoute {
+  readonly eventName: string;
+  readonly receiverKeys: readonly string[];
+}
+
 /** The parts of an outbox that its declarations are made from. */
 export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | "identity">;
 
@@ -53,6 +59,8 @@ export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | 
 export const DECLARE_EVERY_MS = 3_600_000;
 /** The kind of the row of a receiver that some process runs with `keepSettled: false`. */
 export const DELETES_SUCCESSES = "deletes successes";
+/** Each different route has its own row of this kind, so a new release does not hide what the old one still fires. */
+export const ROUTE = "route";
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
 /** Long enough for a daily job. */
@@ -139,9 +147,17 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
       name: key,
       definition: JSON.stringify({ onDead: registry.receivers.get(key)!.policy.onDead }),
     })),
-    ...role === "delivers" ? listingsOf(declarant) : [],
+    ...role === "delivers" ? listingsOf(declarant) : routesOf(profile),
     ...settings.keepSettled ? [] : runHere.map(deletesSuccessesOf),
   ];
+}
+
+function routesOf({ events, receivers }: Profile): Declaration[] {
+  return events.map((eventName) => {
+    const receiverKeys = receivers.filter((receiver) => receiver.events.includes(eventName)).map(({ key }) => key);
+    const definition = JSON.stringify({ eventName, receiverKeys } satisfies StoredRoute);
+    return { kind: ROUTE, name: createHash("sha256").update(definition).digest("hex"), definition };
+  });
 }
 
 /** The row which says that this receiver's successes may leave no delivery. */

@@ -35,6 +35,7 @@ const Viewed = event<number>("page.viewed");
 const nothing = (): void => {};
 const mail = receiver(Placed, "mail", nothing);
 const points = receiver(Placed, "points", nothing);
+const targeted = receiver(Placed, "points", nothing, { targets: (n) => n === 1 ? [] : ["a"] });
 const FORGETFUL = { settings: { keepSettled: false } };
 const TOKEN = "correct-horse-battery";
 
@@ -229,6 +230,12 @@ export const missedEventCases: Cases = {
     await shop.assertSilent(worker);
   }),
 
+  "an application with a receiver in common and its own workers is in doubt": inShop(async (shop) => {
+    const worker = await shop.worker([mail, points], { app: "shop" });
+    await shop.fire(await shop.worker([mail], { app: "billing" }), 2);
+    assert.deepEqual(await gaps(worker), ["points may have missed 2"]);
+  }),
+
   "a web process with its own name belongs to the application": inShop(async (shop) => {
     const worker = await shop.worker([mail, points], { app: "worker" });
     await shop.fire(shop.process([mail], { app: "web" }), 2);
@@ -315,15 +322,46 @@ export const missedEventCases: Cases = {
     await shop.assertSilent(worker);
   }),
 
-  "with targets, the declarations decide": byDeclarations(
-    receiver(Placed, "points", nothing, { targets: (n) => n === 1 ? [] : ["a"] }),
-    {},
-    2,
+  // The old process may still be running, so the new one's event without targets is suspected too.
+  "with targets, the declarations decide": byDeclarations(targeted, {}, { suspected: 4, added: 2 }),
+  "with keepSettled: false, the declarations decide": byDeclarations(points, FORGETFUL, { suspected: 3, added: 3 }),
+
+  "with targets, an old process is noticed beside a new one, until the backfill": inShop(async (shop) => {
+    const old = shop.process([mail]);
+    await shop.fire(old, 2);
+    const worker = await shop.worker([mail, targeted]);
+    await shop.fire(worker, 1, { type: Viewed });
+    await shop.fire(old, 3);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
+    assert.equal(await follow(worker, shop.warnings[0]!), 2);
+    await shop.fire(worker, 2);
+    assert.deepEqual(await gaps(worker), []);
+  }),
+
+  "with keepSettled: false, an old process is noticed although it was replaced before the search": inShop(
+    async (shop) => {
+      const worker = await shop.worker([mail, points], FORGETFUL);
+      await shop.fire(shop.process([mail], FORGETFUL), 3);
+      await shop.fire(worker, 2);
+      await shop.pass(worker);
+      assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
+    },
   ),
-  "with keepSettled: false, the declarations decide": byDeclarations(points, FORGETFUL, 3),
+
+  "with keepSettled: false, a process that stopped before the deploy is not suspected": inShop(async (shop) => {
+    await shop.fire(shop.process([mail], FORGETFUL), 3);
+    const worker = await shop.worker([mail, points], FORGETFUL);
+    await shop.fire(worker, 2);
+    await shop.assertSilent(worker);
+  }),
 };
 
-function byDeclarations(added: Receiver, options: Partial<CreateOutboxOptions>, lacking: number): Case {
+function byDeclarations(
+  added: Receiver,
+  options: Partial<CreateOutboxOptions>,
+  counts: { suspected: number; added: number },
+): Case {
   return inShop(async (shop) => {
     const worker = await shop.worker([mail, added], options);
     await shop.fire(worker, 2);
@@ -332,8 +370,8 @@ function byDeclarations(added: Receiver, options: Partial<CreateOutboxOptions>, 
     await shop.pass(worker);
     await shop.fire(shop.process([mail, added], options), 2);
     await shop.pass(worker);
-    assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
-    assert.equal(await follow(worker, shop.warnings[0]!), lacking);
+    assert.deepEqual(await gaps(worker), [`points may have missed ${counts.suspected}`]);
+    assert.equal(await follow(worker, shop.warnings[0]!), counts.added);
     await shop.pass(worker);
     assert.deepEqual(await gaps(worker), []);
   });
