@@ -1,6 +1,12 @@
 /** A transaction outlasts its lease and fails. Another worker claims between its rollback and the failure's write. */
 import assert from "node:assert/strict";
-import { deliverPending, PermanentFailure, receiveMessage, type ReceiverOptions } from "../../../../mod.ts";
+import {
+  deliverPending,
+  type DeliveryContext,
+  PermanentFailure,
+  receiveMessage,
+  type ReceiverOptions,
+} from "../../../../mod.ts";
 import { TAKEOVER_DELAY_MS } from "../../../../src/storage/shared/deadline.ts";
 import type { Storage } from "../../../../src/storage/storage.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
@@ -9,6 +15,7 @@ import { billing, comeDue, inbox, lapse } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import type { Case, Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { onOrders } from "./batching.ts";
 
 const LEASE_MS = 400;
 const REQUEST = { worker: "rival", receivers: [{ key: "stock", leaseMs: 60_000, blocksOnDead: false }], limit: 10 };
@@ -31,7 +38,7 @@ async function startClaim<Row>(claim: () => Promise<readonly Row[]>): Promise<()
 /** Fails a transaction after its lease, with a rival's claim placed right after the rollback. */
 function keepsFailure(
   fail: (given: Given, client: unknown) => unknown,
-  options: Pick<ReceiverOptions, "ordered" | "eager" | "timeout"> = {},
+  { isBatch, ...options }: Pick<ReceiverOptions, "ordered" | "eager" | "timeout"> & { isBatch?: boolean } = {},
 ): Case {
   return async (given) => {
     if (given.oneWriter) return;
@@ -58,22 +65,37 @@ function keepsFailure(
         },
       };
     };
+    const acknowledgeAll: Storage["acknowledgeAll"] = async (fences, limits) => {
+      const held = (await storage.acknowledgeAll(fences, limits))!;
+      return {
+        tx: held.tx,
+        finish: (settlement) => held.finish(settlement),
+        abandon: () => rollingBack = held.abandon(),
+        finishAll(settlements) {
+          rollingBack = held.abandon();
+          return settle(settlements.map((settlement, index) => ({ fence: fences[index]!, settlement })));
+        },
+      };
+    };
     // A renewal could happen to close the gap.
     const renew: Storage["renew"] = (renewals) => Promise.resolve(new Set(renewals.map(({ fence }) => fence.id)));
     let reports = 0;
-    const outbox = given.outbox([
-      onOrder("stock", async (_, ctx) => {
-        const { client } = await ctx.transaction();
-        await given.note(client, "undone");
-        await takeTime(LEASE_MS);
-        await fail(given, client);
-      }, { lease: { milliseconds: LEASE_MS }, maxAttempts: 1, onFailure: () => void reports++, ...options }),
-    ], { storage: given.changed({ acknowledge, settle, renew }) });
-    await given.fire(outbox, order());
+    const handler = async (_: unknown, ctx: Pick<DeliveryContext, "transaction">) => {
+      const { client } = await ctx.transaction();
+      await given.note(client, "undone");
+      await takeTime(LEASE_MS);
+      await fail(given, client);
+    };
+    const policy = { lease: { milliseconds: LEASE_MS }, maxAttempts: 1, onFailure: () => void reports++, ...options };
+    const outbox = given.outbox([isBatch ? onOrders(handler, policy) : onOrder("stock", handler, policy)], {
+      storage: given.changed({ acknowledge, acknowledgeAll, settle, renew }),
+    });
+    const orders = isBatch ? [order(1), order(2)] : [order()];
+    await given.fire(outbox, ...orders);
     await deliverPending(outbox);
     assert.deepEqual(await finishClaim!(), []);
-    const { status, attempts, lapses } = await given.row();
-    assert.deepEqual([status, attempts, lapses, reports, await given.notes()], ["dead", 1, 0, 1, []]);
+    const outcomes = (await given.rows()).map(({ status, attempts, lapses }) => [status, attempts, lapses]);
+    assert.deepEqual([outcomes, reports, await given.notes()], [orders.map(() => ["dead", 1, 0]), orders.length, []]);
   };
 }
 
@@ -87,6 +109,8 @@ export const takeoverCases: Cases = {
   "a failed statement is recorded": keepsFailure((given, client) => given.fail(client)),
   "a timeout is recorded": keepsFailure(hanging, { timeout }),
   "an ordered receiver's timeout is recorded": keepsFailure(hanging, { timeout, ordered: true }),
+  "a batch's error is recorded": keepsFailure(throwing, { isBatch: true }),
+  "a batch's timeout is recorded": keepsFailure(hanging, { timeout, isBatch: true }),
 
   "a failed commit is recorded": async (given) => {
     if (given.dialect !== "postgres") return;
