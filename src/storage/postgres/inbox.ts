@@ -72,7 +72,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     const run = this.#onRelayPool("claim messages");
     const rows = await query(run, this.#statements.claimMessages, { ...claim, exceptTopics, now });
     const claimed = rows.map((row) => ({ ...claimedMessageOf(row, claim.worker), claimedNow: row.claimedNow }));
-    const held = await completeTakeovers(run, this.#statements.takeOverMessages, claimed);
+    const held = await completeTakeovers(run, this.#statements.takeOverMessages, claimed, claim);
     return held.map(({ claimedNow: _, ...message }) => message);
   }
 

@@ -14,7 +14,7 @@ import { type ClaimedAndReports, type ClaimOrReport, splitReports } from "./stat
 import type { TurnReport } from "./statements/ordered_turns.ts";
 import { type PostgresStatement, query, queryPayloads } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
-import { completeTakeovers } from "./takeover.ts";
+import { completeTakeovers, type Leases } from "./takeover.ts";
 
 /** Delays between retries while another claim holds the receiver's turn. */
 const RETRY_DELAYS_MS: readonly number[] = [1, 5, 20];
@@ -116,7 +116,7 @@ export async function nextDueInOrder(
  * Runs an ordered claim. Repeats it if a receiver had no turn counter yet, or if a concurrent claim left it with
  * nothing. Returns the deliveries of all runs, and the reports of the last.
  */
-async function claimWithRetries<Arguments extends { readonly worker: string }, Progress>(
+async function claimWithRetries<Arguments extends Leases & { readonly worker: string }, Progress>(
   run: Run,
   { giveTurns, takeOverDeliveries }: Statements,
   statement: PostgresStatement<Arguments, ClaimOrReport<TurnReport<Progress>>>,
@@ -126,7 +126,7 @@ async function claimWithRetries<Arguments extends { readonly worker: string }, P
   for (let retries = 0;; retries++) {
     const args = argumentsAfter(claimed);
     const { claimed: newlyClaimed, reports } = splitReports(await queryPayloads(run, statement, args), args.worker);
-    claimed.push(...await completeTakeovers(run, takeOverDeliveries, newlyClaimed));
+    claimed.push(...await completeTakeovers(run, takeOverDeliveries, newlyClaimed, args));
     const delayMs = RETRY_DELAYS_MS[retries];
     if (delayMs === undefined || reports.every(({ turn }) => turn === "had")) return { claimed, reports };
 

@@ -59,7 +59,7 @@ import { asPostgres, joinedMark, PostgresTransaction } from "./transaction.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { releaseSharedTimer } from "../../util/shared_timer.ts";
 import { explainFullLockTable } from "./full_lock_table.ts";
-import { completeTakeovers } from "./takeover.ts";
+import { completeTakeovers, type Leases } from "./takeover.ts";
 
 const log = logger(["storage"]);
 
@@ -365,12 +365,12 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async #claimed(
     claim: Claim | null,
-    { now }: Pick<ClaimRequest, "now">,
+    request: Pick<ClaimRequest, "now"> & Leases,
     within: StorageTransaction | undefined,
   ): Promise<ClaimedDelivery[]> {
     if (claim === null) return [];
-    const run = await this.#claiming(within, now, "asynchronous");
-    return await completeTakeovers(run, this.#statements.takeOverDeliveries, await claim(run));
+    const run = await this.#claiming(within, request.now, "asynchronous");
+    return await completeTakeovers(run, this.#statements.takeOverDeliveries, await claim(run), request);
   }
 
   /**

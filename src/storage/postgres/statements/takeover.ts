@@ -1,7 +1,7 @@
 /**
  * A claim takes over a lapsed lease in two steps, `TAKEOVER_DELAY_MS` apart. The claim's own statement only *reserves*
  * the row: it extends the lease, which keeps other claims away, but leaves the fence, so the previous holder can still
- * record its outcome. If it has not, the statement here replaces the fence.
+ * record its outcome or renew the lease. If it does neither, the statement here replaces the fence.
  */
 import type { Instant } from "../../../util/instant.ts";
 import type { Fence } from "../../settlement.ts";
@@ -16,13 +16,18 @@ import { type PostgresStatement, statement } from "./statement.ts";
 export interface Reservation {
   readonly fence: Fence;
   readonly claimedNow: Instant;
+  readonly leaseMs: number;
 }
 
 /** Completes takeovers, and returns the rows that it took. */
 export type TakeoverStatement = PostgresStatement<{ reservations: readonly Reservation[] }, { id: string }>;
 
 const RESERVATIONS: parameter.Type<readonly Reservation[]> = parameter.json((reservations) =>
-  reservations.map(({ fence, claimedNow }) => ({ ...fenceJson(fence), reserved_at: stamp(claimedNow) }))
+  reservations.map(({ fence, claimedNow, leaseMs }) => ({
+    ...fenceJson(fence),
+    reserved_at: stamp(claimedNow),
+    lease_ms: leaseMs,
+  }))
 );
 
 /** Builds the second step for `deliveries` or `inbox`. It skips a locked row, whose holder is probably at work. */
@@ -35,7 +40,7 @@ export function takeoverStatement(name: string, table: string): TakeoverStatemen
       with locked as materialized (
         select reservation.*
         from json_to_recordset(${reservations}) as reservation(
-          id bigint, claimed_by text, claimed_at timestamptz, reserved_at timestamptz
+          id bigint, claimed_by text, claimed_at timestamptz, reserved_at timestamptz, lease_ms float8
         )
         cross join lateral (
           select 1
@@ -43,7 +48,8 @@ export function takeoverStatement(name: string, table: string): TakeoverStatemen
           where reserved.id = reservation.id
             and reserved.claimed_at = reservation.claimed_at
             and ${isNullWithoutIndex("reserved.completed_at")}
-            and reserved.leased_until is not null
+            -- An outcome clears the lease, and a renewal moves its end.
+            and reserved.leased_until = reservation.reserved_at + reservation.lease_ms * interval '1 millisecond'
           limit 1
           for no key update skip locked
         ) unsettled

@@ -99,6 +99,28 @@ function keepsFailure(
   };
 }
 
+/** A holder starts a handler or enqueues a task once its renewal succeeds, so it must then keep the row. */
+function keepsRenewedRow({ ordered = false, parked = false }): Case {
+  return async (given) => {
+    if (given.oneWriter) return;
+    const { storage } = given;
+    await given.fire(given.outbox([onOrder("stock", () => {}, { ordered })]), order());
+    const claim = async (request: typeof REQUEST) =>
+      ordered ? (await storage.claimOrdered({ ...request, window: 10 })).rows : await storage.claim(request);
+    const { fence } = (await claim(withLease("slow", 1)))[0]!;
+    await takeTime(5);
+    const finishClaim = await startClaim(() => claim(REQUEST));
+    assert.deepEqual(await storage.renew([{ fence, leaseMs: 60_000, parked }]), new Set([fence.id]));
+    assert.deepEqual(await finishClaim(), []);
+    const { claimedBy, lapses } = await given.row();
+    assert.deepEqual([claimedBy, lapses], ["slow", 0]);
+  };
+}
+
+function withLease(worker: string, leaseMs: number): typeof REQUEST {
+  return { ...REQUEST, worker, receivers: [{ key: "stock", leaseMs, blocksOnDead: false }] };
+}
+
 const throwing = () => Promise.reject(new PermanentFailure("the file is damaged"));
 const hanging = () => new Promise(() => {});
 const timeout = { milliseconds: 2 * LEASE_MS };
@@ -138,6 +160,34 @@ export const takeoverCases: Cases = {
     assert.deepEqual(await storage.settle([{ fence: left!.fence, settlement }]), ["lost"]);
     assert.deepEqual(await storage.settle([{ fence: taken[0]!.fence, settlement }]), ["applied"]);
     assert.deepEqual((await given.rows()).map(({ lapses }) => lapses), [0, 1]);
+  },
+
+  "a holder that renews meanwhile keeps its row": keepsRenewedRow({}),
+  "a holder that renews meanwhile keeps its ordering key": keepsRenewedRow({ ordered: true }),
+  "a holder that parks its row meanwhile keeps it": keepsRenewedRow({ parked: true }),
+
+  "a consumer that renews meanwhile keeps its message": async (given) => {
+    if (given.oneWriter) return;
+    await receiveMessage(billing(given, () => Promise.reject(new Error("first"))), message());
+    await comeDue(given);
+    const claim = (worker: string) =>
+      given.storage.inbox.claim({ consumer: "billing", worker, limit: 1, leaseMs: 60_000, outside: false });
+    const [held] = await claim("slow");
+    await lapse(given);
+    const finishClaim = await startClaim(() => claim("rival"));
+    await given.storage.inbox.renew([held!.fence], 60_000);
+    assert.deepEqual(await finishClaim(), []);
+    await lapse(given);
+    assert.deepEqual((await claim("rival")).map(({ lapses }) => lapses), [1]);
+  },
+
+  "a claim does not wait until its own lease lapses": async (given) => {
+    if (given.oneWriter || given.dialect !== "postgres") return;
+    await given.fire(given.outbox([onOrder("stock", () => {})]), order());
+    await given.storage.claim(withLease("crashed", 1));
+    await takeTime(5);
+    await startClaim(() => given.storage.claim(withLease("rival", TAKEOVER_DELAY_MS)));
+    assert.equal((await given.row()).claimedBy, "rival");
   },
 
   "a crashed worker's claim is waited for once": async (given) => {
