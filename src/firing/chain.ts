@@ -1,5 +1,8 @@
 // Limits chains of receivers that a caller waits for. An inline, on-commit or eager receiver that fires an event waits
 // for that event's receivers in turn, so a cycle would use ever more memory and never return.
+//
+// A refused eager step stays owed, but another step's work is lost. So a cycle with an eager step always ends at that
+// step: the others count only the steps since the last eager one.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 
@@ -21,7 +24,7 @@ interface Waiter {
   readonly pendingCount: number;
 }
 
-/** What all steps that descend from the same first step share. */
+/** What the steps that are limited together share. */
 interface Chain {
   deepStarted: number;
   deepRunning: number;
@@ -39,15 +42,18 @@ export class ChainStep {
   readonly #transaction: Waiter | undefined;
   readonly #chain: Chain;
   readonly #isDeep: boolean;
+  readonly #isEager: boolean;
   #caller = currentStep.getStore();
   #isRunning = false;
 
-  constructor(name: string, { transaction, isEager }: { transaction?: Waiter; isEager?: boolean } = {}) {
+  constructor(name: string, { transaction, isEager = false }: { transaction?: Waiter; isEager?: boolean } = {}) {
     this.#name = name;
     this.#transaction = transaction;
+    this.#isEager = isEager;
     const callers = ChainStep.#waitingFor(this);
-    const repeats = callers.filter((caller) => caller === name).length;
-    const chain = this.#caller ? this.#caller.#chain : { deepStarted: 0, deepRunning: 0, overflow: undefined };
+    const repeats = callers.filter((caller) => caller.#name === name).length;
+    const previous = callers.find((caller) => caller.#isEager === isEager);
+    const chain = previous ? previous.#chain : { deepStarted: 0, deepRunning: 0, overflow: undefined };
     this.#chain = chain;
     this.#isDeep = repeats >= DEEP_REPEATS;
     const unfinished = Math.max(chain.deepRunning, Math.min(chain.deepStarted, transaction?.pendingCount ?? 0));
@@ -55,7 +61,7 @@ export class ChainStep {
     const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
     // Only a receiver that repeats is part of the cycle. Others still get their events.
     if (isAtLimit && repeats > 0) {
-      chain.overflow ??= new RangeError(`Cannot continue ${describeCycle([name, ...callers])}`);
+      chain.overflow ??= new RangeError(`Cannot continue ${describeCycle([name, ...callers.map((one) => one.#name)])}`);
     }
     this.refusal = repeats > 0 ? chain.overflow : undefined;
   }
@@ -76,18 +82,19 @@ export class ChainStep {
   }
 
   /**
-   * Names the callers that still wait for a step, nearest first, and unlinks the rest. So a receiver that fires from a
+   * Lists the callers that still wait for a step, nearest first, and unlinks the rest. So a receiver that fires from a
    * timer, after it has returned, begins a new chain.
    */
-  static #waitingFor(last: ChainStep): string[] {
-    const names: string[] = [];
+  static #waitingFor(last: ChainStep): ChainStep[] {
+    const callers: ChainStep[] = [];
     let step = last;
     while (step.#caller && (step.#caller.#isRunning || step.#caller.#transaction?.pendingCount)) {
       step = step.#caller;
-      names.push(step.#name);
+      if (step.#isEager && !last.#isEager) return callers;
+      callers.push(step);
     }
     step.#caller = undefined;
-    return names;
+    return callers;
   }
 }
 

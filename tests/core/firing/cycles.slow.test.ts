@@ -79,6 +79,20 @@ describe("a cycle of receivers", () => {
     assert.deepEqual([reached, await owed(outbox)], [1100, 0]);
   });
 
+  it("ends at its eager receiver, even if an on-commit receiver reaches the limit first", async () => {
+    let reached = 0;
+    await using outbox = open([
+      receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), onCommit),
+      receiver(Pong, "answer", async ({ depth }, ctx) => {
+        if ((reached = depth) < 510) await fire(ctx, Ping({ depth: depth + 1 }));
+      }, { eager: true }),
+    ]);
+    await fire(outbox, ping);
+    assert.deepEqual([reached, await owed(outbox)], [500, 1]);
+    await deliverPending(outbox);
+    assert.equal(reached, 510);
+  });
+
   it("returns if an eager receiver fires two events", async () => {
     await using outbox = open([receiver(Ping, "echo", (_, ctx) => fireAll(ctx, [ping, ping]), { eager: true })]);
     await fire(outbox, ping);
