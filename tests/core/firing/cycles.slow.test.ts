@@ -1,34 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createClient } from "@libsql/client";
 import {
-  createOutbox,
-  type CreateOutboxOptions,
   deliverPending,
   type DeliveryContext,
   drainOutbox,
-  event,
   fire,
   fireAll,
   type Outbox,
-  type Receiver,
   receiver,
 } from "../../../mod.ts";
-import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { upTo } from "../../suite/outbox/given.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-
-const Ping = event<{ depth: number }>("ping");
-const Pong = event<{ depth: number }>("pong");
-const ping = Ping({ depth: 1 });
-const CYCLE = /cycle of receivers after \d+ steps: event "ping" -> receiver "echo" -> and so on\. Fire only when/;
-const inline = { mode: "inline" } as const;
-const onCommit = { mode: "on-commit" } as const;
-
-function open(receivers: Receiver[], settings: CreateOutboxOptions["settings"] = {}): Outbox {
-  const storage = libsqlStorage(createClient({ url: ":memory:" }));
-  return createOutbox({ storage, receivers, settings: { warnOutsideTransaction: false, ...settings } });
-}
+import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong } from "./cycles.ts";
 
 async function owed({ storage }: Outbox): Promise<number> {
   return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
@@ -36,21 +19,14 @@ async function owed({ storage }: Outbox): Promise<number> {
 
 describe("a cycle of receivers", () => {
   const ways: Record<string, (ctx: DeliveryContext) => unknown> = {
-    "fires into its context": (ctx) => fire(ctx, ping),
     "fires into its transaction": async (ctx) => fire(await ctx.transaction(), ping),
     "fires in a savepoint": async (ctx) => (await ctx.transaction()).savepoint((tx) => fire(tx, ping)),
-    "fires two events": (ctx) => fireAll(ctx, [ping, ping]),
-    "does not await its fire": (ctx) => void fire(ctx, ping),
     "fires again after the error": (ctx) => fire(ctx, ping).catch(() => fire(ctx, ping)),
     "fires twice at once": (ctx) => Promise.all([fire(ctx, ping), fire(ctx, ping)]),
     "fires twice and awaits neither": (ctx) => void [fire(ctx, ping), fire(ctx, ping)],
   };
   for (const [way, echo] of Object.entries(ways)) {
-    it(`rolls back if an inline receiver ${way}`, async () => {
-      await using outbox = open([receiver(Ping, "echo", (_, ctx) => echo(ctx), inline)]);
-      await assert.rejects(fire(outbox, ping), { name: "RangeError", message: CYCLE });
-      assert.deepEqual(await outbox.storage.findEvents({}), []);
-    });
+    it(`rolls back if an inline receiver ${way}`, () => assertRollsBack(echo));
   }
 
   it("skips only the on-commit receiver that repeats, and keeps durable work", async () => {
