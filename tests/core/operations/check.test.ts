@@ -22,7 +22,7 @@ function idsOf(changed: Partial<Inspection>, learnt: Partial<Parameters<typeof d
 }
 
 it("each finding has a section in the reference", () => {
-  const sources = sourceFiles("src/operations").filter(({ path }) => path.includes("check"));
+  const sources = sourceFiles("src/operations").filter(({ path }) => /check|missed/.test(path));
   const ids = new Set(sources.flatMap(({ text }) => [...text.matchAll(/"([A-Z]\d{3})"/g)].map(([, id]) => id!)));
   const page = readText("docs/reference/checks.md");
   assert.deepEqual([...page.matchAll(/^### ([A-Z]\d{3}):/gm)].map(([, id]) => id).toSorted(), [...ids].toSorted());

@@ -10,7 +10,7 @@ export const circuitBreakerMutants: readonly Mutant[] = [
     ["a breaker also probes the oldest", "PROBE_INTERVAL = 3", "PROBE_INTERVAL = Infinity", "in case the newest are"],
   ]),
   ...mutantsOf("src/delivery/fetcher/breaker_claims.ts", CASES, [
-    ["a breaker probes the newest", "forProbes.size === 0", "true", "behind 200 bad ones", COMPARISON],
+    ["a breaker probes the newest", "forProbes.size === 0", "true", "newest due deliveries"],
     ["a new breaker reads stored failures", "await this.#loadStoredFailures(rows);", "", "spares last attempts"],
   ]),
   ...mutantsOf("src/storage/sql/destinations.ts", CASES, [
@@ -18,6 +18,6 @@ export const circuitBreakerMutants: readonly Mutant[] = [
     ["a breaker probes only heads of keys", "due.order_key is null or", "true or", "keeps the order of its key"],
   ]),
   ...mutantsOf("src/retry/decide_settlement.ts", COMPARISON, [
-    ["a breaker spares last attempts", "(isLast && isDegraded)", "false", "returns early"],
+    ["a breaker spares last attempts", "(isLast && isDegraded)", "false", "the same traffic"],
   ]),
 ];
