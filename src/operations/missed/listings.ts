@@ -20,6 +20,8 @@ import {
 } from "../shared/declarations.ts";
 
 const DAY_MS = 86_400_000;
+/** Each process that starts moves the time of its route, so a later route is only an upper bound for a replacement. */
+const REPLACED_WITHIN_MS = 60_000;
 /** How long a missed event is reported. */
 export const REPORTED_FOR_MS = 7 * DAY_MS;
 /** The kind of the row that says up to which event id a doubtful gap was backfilled. It has its listing's name. */
@@ -113,10 +115,10 @@ function replacedUntilMs(listing: StoredListing, listedAtMs: number, doubt: Doub
   if (lacking.length === 0) return 0;
   const lackedAtMs = Math.max(...lacking.map(({ seenAtMs }) => seenAtMs));
   if (doubt === "no targets") return lackedAtMs + DECLARE_EVERY_MS;
-  // Here a needless backfill does harm. So the process must have fired since the listing, and counts until replaced.
+  // Here a needless backfill does harm. So the process must have fired since the listing, and counts only briefly.
   if (lackedAtMs <= listedAtMs) return 0;
   const later = routes.map(({ seenAtMs }) => seenAtMs).filter((ms) => ms > lackedAtMs);
-  return Math.min(lackedAtMs + DECLARE_EVERY_MS, ...later);
+  return Math.min(lackedAtMs + REPLACED_WITHIN_MS, ...later);
 }
 
 /**

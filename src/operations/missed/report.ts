@@ -40,7 +40,7 @@ export function reportOf(
   return {
     receiverKey,
     what: `${doubt ? "may have missed" : "missed"} ${events}, because a firing process did not list it`,
-    advice: `List it in every process that fires the event. ${risk ? `${risk}. ` : ""}` +
+    advice: `List it in every process that fires the event, and let the old ones stop. ${risk ? `${risk}. ` : ""}` +
       "Unless the work was done under another key or mode, as before a rename, run",
     command: owedCommand("backfill", ...args),
   };

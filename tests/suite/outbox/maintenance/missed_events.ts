@@ -349,6 +349,17 @@ export const missedEventCases: Cases = {
     },
   ),
 
+  "with keepSettled: false, a replica that starts later does not extend a gap": inShop(async (shop) => {
+    const worker = await shop.worker([mail, points], FORGETFUL);
+    await shop.fire(shop.process([mail], FORGETFUL), 3);
+    await shop.fire(worker, 1);
+    await shop.pass(worker, { minutes: 40 });
+    await shop.fire(worker, 5);
+    await shop.fire(shop.process([mail, points], FORGETFUL), 1);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
+  }),
+
   "with keepSettled: false, a process that stopped before the deploy is not suspected": inShop(async (shop) => {
     await shop.fire(shop.process([mail], FORGETFUL), 3);
     const worker = await shop.worker([mail, points], FORGETFUL);
