@@ -20,7 +20,10 @@ import {
 } from "../shared/declarations.ts";
 
 const DAY_MS = 86_400_000;
-/** Each process that starts moves the time of its route, so a later route is only an upper bound for a replacement. */
+/**
+ * How long a replaced process stays suspected after its last declaration, where a needless backfill does harm. Its
+ * replacement's route cannot tell, because each process that starts moves that route's time.
+ */
 const REPLACED_WITHIN_MS = 60_000;
 /** How long a missed event is reported. */
 export const REPORTED_FOR_MS = 7 * DAY_MS;
