@@ -80,13 +80,14 @@ async function compare(scenario: typeof SCENARIOS[string], worker: Setup["worker
   assert.ok(callsPerMinute <= limit, `${callsPerMinute} calls per minute`);
 }
 
-/** Registers the combinations. The sample has each scenario in a relay and in one kind of pass, with varying shapes. */
+/** Registers the combinations. The sample has each scenario in one kind of pass, and two in a relay, which is slow. */
 export function comparisons(part: "a sample" | "the rest"): void {
   for (const [index, [name, scenario]] of Object.entries(SCENARIOS).entries()) {
     describe(`circuitBreaker, seed ${seed}: ${name}`, () => {
       for (const [w, worker] of WORKERS.entries()) {
         for (const [s, shape] of SHAPES.entries()) {
-          const isSampled = (w === 0 || w === 1 + index % 3) && s === (index + w) % SHAPES.length;
+          const hasWorker = worker === "a relay" ? /200 bad|returns early/.test(name) : w === 1 + index % 3;
+          const isSampled = hasWorker && s === (index + w) % SHAPES.length;
           if (isSampled === (part === "a sample")) it(`${worker}, ${shape}`, () => compare(scenario, worker, shape));
         }
       }
