@@ -14,6 +14,7 @@
 import process from "node:process";
 import { parseArgs } from "node:util";
 import { bunPath, installTools } from "../../tools/install.ts";
+import { KEEP_FREED_MEMORY } from "../support/allocator.ts";
 import type { Runtime } from "../support/processes.ts";
 import type { BackendName } from "./backends.ts";
 import { type Servers, serversForProof } from "./servers.ts";
@@ -71,7 +72,7 @@ async function run({ part, backend, runtime, seed, count }: Part, servers: Serve
   const { stdout, code } = await new Deno.Command(command, {
     args: [...before, script, part, backend, `${seed}`, `${count}`],
     // An hour of virtual time can outlast the usual limit on a busy machine.
-    env: { ...servers?.env, ...part === "rehearsal" && { OWED_TEST_HANG_LIMIT_MS: "600000" } },
+    env: { ...KEEP_FREED_MEMORY, ...servers?.env, ...part === "rehearsal" && { OWED_TEST_HANG_LIMIT_MS: "600000" } },
     stdin: "null",
     stdout: "piped",
     stderr: "inherit",

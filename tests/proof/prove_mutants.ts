@@ -26,6 +26,7 @@ import { parseArgs } from "node:util";
 import { MUTANTS } from "./mutants/all.ts";
 import { applyMutant, type Mutant } from "./mutants/mutant.ts";
 import { bunPath } from "../../tools/install.ts";
+import { KEEP_FREED_MEMORY } from "../support/allocator.ts";
 import { type Servers, serversForProof } from "./servers.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -70,6 +71,7 @@ class Copy implements Disposable {
       args: ["-c", `exec "$@" >${OUTPUT_FILE} 2>&1`, "sh", bunPath, "test", "--bail", "-t", titles, `./${test}`],
       cwd: this.path,
       env: {
+        ...KEEP_FREED_MEMORY,
         ...this.#servers.env,
         NO_COLOR: "1",
         OWED_TEST_REPEATS: "1",

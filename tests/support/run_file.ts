@@ -9,6 +9,7 @@ import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import process from "node:process";
 import { bunPath } from "../../tools/install.ts";
+import { KEEP_FREED_MEMORY } from "./allocator.ts";
 import { temporaryFile } from "./databases.ts";
 import { readJunit } from "./junit.ts";
 import { nodePath } from "./node.ts";
@@ -52,6 +53,7 @@ export async function runFile(
   const startedAt = performance.now();
   const child = spawn(command, file === undefined ? args : [...args, `./${file}`], {
     env: {
+      ...KEEP_FREED_MEMORY,
       ...process.env,
       ...env,
       OWED_TEST_DENO: Deno.execPath(),
