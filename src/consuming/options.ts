@@ -56,7 +56,14 @@ export interface DeadMessage {
 /** The settings that apply to a consumer. The omitted ones affect only firing and delivery. */
 export type ConsumerSettings = Omit<
   Settings,
-  "batchSize" | "wake" | "notifyCoalesce" | "afterCommit" | "warnOutsideTransaction" | "maxTargets" | "maxTargetLength"
+  | "batchSize"
+  | "wake"
+  | "notifyCoalesce"
+  | "afterCommit"
+  | "warnOutsideTransaction"
+  | "stopCycles"
+  | "maxTargets"
+  | "maxTargetLength"
 >;
 
 const UNUSED_SETTINGS: readonly Exclude<keyof Settings, keyof ConsumerSettings>[] = [
@@ -65,6 +72,7 @@ const UNUSED_SETTINGS: readonly Exclude<keyof Settings, keyof ConsumerSettings>[
   "notifyCoalesce",
   "afterCommit",
   "warnOutsideTransaction",
+  "stopCycles",
   "maxTargets",
   "maxTargetLength",
 ];

@@ -80,6 +80,12 @@ export interface Settings {
   /** Whether `fire` outside a transaction logs a warning, once per event name. Default true. */
   readonly warnOutsideTransaction?: boolean;
   /**
+   * Whether to stop inline and on-commit receivers that fire each other's events 1,000 deep. An inline receiver then
+   * fails its transaction with a `RangeError`, and an on-commit receiver is skipped. Default false: the outbox warns
+   * once and continues, so a cycle that never ends uses up the process's memory.
+   */
+  readonly stopCycles?: boolean;
+  /**
    * Whether failure logs include the error's message, stack and causes, which may quote payloads. By default they show
    * the message only on a terminal, and the stack only in a test; false withholds them there too.
    */
@@ -115,6 +121,7 @@ export interface ResolvedSettings {
   readonly maxTargetLength: number;
   readonly afterCommit: NonNullable<Settings["afterCommit"]>;
   readonly warnOutsideTransaction: boolean;
+  readonly stopCycles: boolean;
   /** Undefined: only a terminal shows an error's message. */
   readonly logErrorDetails: boolean | undefined;
 }
@@ -144,6 +151,7 @@ const NAMES = [
   "maxTargetLength",
   "afterCommit",
   "warnOutsideTransaction",
+  "stopCycles",
   "logErrorDetails",
 ];
 
@@ -202,6 +210,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     maxTargetLength: integer("maxTargetLength", 65_536, 1, 100_000_000),
     afterCommit: afterCommitOf(given),
     warnOutsideTransaction: flag("warnOutsideTransaction", warnOutsideTransaction),
+    stopCycles: flag("stopCycles", given.stopCycles === undefined ? false : given.stopCycles),
     logErrorDetails: logErrorDetails === undefined ? undefined : flag("logErrorDetails", logErrorDetails),
   });
 }

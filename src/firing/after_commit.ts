@@ -87,13 +87,13 @@ async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   reportFired(core, fired);
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
   const eagerStep = eager[0] &&
-    new ChainStep(stepName(eager[0].eventName, eager[0].eagerKeys.join('", "')), { isEager: true });
+    new ChainStep(core, stepName(eager[0].eventName, eager[0].eagerKeys.join('", "')), { isEager: true });
   if (eagerStep?.refusal) logCycle(core, "warn", "eager deliveries were left to the relay", eagerStep.refusal);
   if (eagerStep && !eagerStep.refusal) await eagerStep.run(() => wakeAndDeliver(core, eager));
   else wake(core, fired);
   for (const event of fired) {
     for (const receiver of event.onCommit) {
-      const step = new ChainStep(stepName(event.eventName, receiver.receiverKey));
+      const step = new ChainStep(core, stepName(event.eventName, receiver.receiverKey));
       if (step.refusal) logCycle(core, "error", "on-commit receivers were skipped", step.refusal);
       else await step.run(receiver.call).catch((error) => logOnCommitFailure(core, event, receiver, error));
     }

@@ -1,10 +1,16 @@
 // Limits chains of receivers that a caller waits for. An inline, on-commit or eager receiver that fires an event waits
 // for that event's receivers in turn, so a cycle would use ever more memory and never return.
 //
-// A refused eager step stays owed, but another step's work is lost. So a cycle with an eager step always ends at that
-// step: the others count only the steps since the last eager one.
+// A refused eager step stays owed, but another step's work is lost, and a long chain may still end. So inline and
+// on-commit steps only warn, unless `stopCycles` is set. A cycle with an eager step always ends at that step: the others
+// count only the steps since the last eager one.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { Core } from "../core.ts";
+import { logger } from "../util/log.ts";
+import { isFirstTime } from "../util/once.ts";
+
+const log = logger(["firing"]);
 
 /** The most steps that may wait for one another. */
 export const MAX_CHAIN_DEPTH = 1_000;
@@ -28,8 +34,8 @@ interface Waiter {
 interface Chain {
   deepStarted: number;
   deepRunning: number;
-  /** Set once a limit is reached. No receiver may then repeat, or each other branch would run to the limit too. */
-  overflow: RangeError | undefined;
+  /** The cycle that reached a limit. Every later repeat is over it too, or each branch would run to the limit. */
+  cycle: string | undefined;
 }
 
 const currentStep = new AsyncLocalStorage<ChainStep | undefined>();
@@ -46,24 +52,34 @@ export class ChainStep {
   #caller = currentStep.getStore();
   #isRunning = false;
 
-  constructor(name: string, { transaction, isEager = false }: { transaction?: Waiter; isEager?: boolean } = {}) {
+  constructor(
+    core: Core,
+    name: string,
+    { transaction, isEager = false }: { transaction?: Waiter; isEager?: boolean } = {},
+  ) {
     this.#name = name;
     this.#transaction = transaction;
     this.#isEager = isEager;
     const callers = ChainStep.#waitingFor(this);
     const repeats = callers.filter((caller) => caller.#name === name).length;
     const previous = callers.find((caller) => caller.#isEager === isEager);
-    const chain = previous ? previous.#chain : { deepStarted: 0, deepRunning: 0, overflow: undefined };
+    const chain = previous ? previous.#chain : { deepStarted: 0, deepRunning: 0, cycle: undefined };
     this.#chain = chain;
     this.#isDeep = repeats >= DEEP_REPEATS;
     const unfinished = Math.max(chain.deepRunning, Math.min(chain.deepStarted, transaction?.pendingCount ?? 0));
     const maxUnfinished = isEager ? MAX_DEEP_EAGER_STEPS : MAX_DEEP_STEPS;
     const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
     // Only a receiver that repeats is part of the cycle. Others still get their events.
-    if (isAtLimit && repeats > 0) {
-      chain.overflow ??= new RangeError(`Cannot continue ${describeCycle([name, ...callers.map((one) => one.#name)])}`);
+    if (repeats === 0) return;
+    if (isAtLimit) chain.cycle ??= describeCycle([name, ...callers.map((caller) => caller.#name)]);
+    if (chain.cycle === undefined) return;
+    if (isEager || core.settings.stopCycles) {
+      this.refusal = new RangeError(`Cannot continue ${chain.cycle}`);
+    } else {
+      warnOfCycle(core, chain.cycle);
+      // Later steps skip the callers counted so far, or a long chain would take quadratic time.
+      this.#caller = callers.at(-1)!.#caller;
     }
-    this.refusal = repeats > 0 ? chain.overflow : undefined;
   }
 
   /** Runs the step's work. The receivers that it causes become the next steps. */
@@ -96,6 +112,13 @@ export class ChainStep {
     step.#caller = undefined;
     return callers;
   }
+}
+
+function warnOfCycle(core: Core, cycle: string): void {
+  if (!isFirstTime(core, `still in ${cycle}`)) return;
+  log.warn("the process may run out of memory in {cycle}. To stop such cycles, use the setting stopCycles: true", {
+    cycle,
+  });
 }
 
 /** Starts work that the current receiver does not wait for. */

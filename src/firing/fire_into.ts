@@ -241,7 +241,7 @@ export async function runInline(scope: TxScope, { row, receivers, decoded }: Pre
   for (const receiver of receivers) {
     if (receiver.policy.mode !== "inline") continue;
     try {
-      const step = new ChainStep(stepName(row.name, receiver.key), { transaction: scope });
+      const step = new ChainStep(scope.core, stepName(row.name, receiver.key), { transaction: scope });
       if (step.refusal) throw step.refusal;
       await step.run(() => new InlineContext(scope.core, row, receiver.key, scope).run(receiver, decoded));
     } catch (veto) {

@@ -64,6 +64,7 @@ const bad: Record<keyof Settings, unknown[]> = {
   maxTargetLength: [...notWhole, 100_000_001],
   afterCommit: ["", "Await", "never", null, false],
   warnOutsideTransaction: ["false", 0, 1, null, {}],
+  stopCycles: ["true", 1000, null],
   logErrorDetails: ["yes", 1, null],
 };
 
@@ -94,6 +95,7 @@ describe("settings", () => {
       payload: { maxBytes: 1_048_576, maxDepth: 64 },
       afterCommit: "await",
       warnOutsideTransaction: true,
+      stopCycles: false,
       logErrorDetails: undefined,
     });
   });

@@ -11,7 +11,7 @@ import {
 } from "../../../mod.ts";
 import { upTo } from "../../suite/outbox/given.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong } from "./cycles.ts";
+import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, stopCycles } from "./cycles.ts";
 
 async function owed({ storage }: Outbox): Promise<number> {
   return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
@@ -36,10 +36,22 @@ describe("a cycle of receivers", () => {
       receiver(Ping, "echo", () => outbox.transaction((tx) => fireAll(tx, [ping, ping])), onCommit),
       receiver(Ping, "watch", () => void seen++, onCommit),
       receiver(Ping, "durable", () => {}),
-    ]);
+    ], stopCycles);
     await fire(outbox, ping);
     assert.deepEqual([seen, await owed(outbox)], [2001, 2001]);
     assert.deepEqual(logs.lines("error", "firing").map((line) => CYCLE.test(line)), [true]);
+  });
+
+  it("finishes a deep tree of concurrent inline calls by default, with one warning", async () => {
+    const logs = await recordLogs();
+    let leaves = 0;
+    await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
+      if (depth === 14) return void leaves++;
+      await Promise.all(upTo(2).map(() => fire(ctx, Ping({ depth: depth + 1 }))));
+    }, { mode: "inline" })]);
+    await fire(outbox, Ping({ depth: 0 }));
+    assert.equal(leaves, 2 ** 14);
+    assert.deepEqual(logs.problems().map((line) => CYCLE.test(line)), [true]);
   });
 
   it("leaves an eager delivery owed, from which the chain goes on", async () => {
@@ -62,7 +74,7 @@ describe("a cycle of receivers", () => {
       receiver(Pong, "answer", async ({ depth }, ctx) => {
         if ((reached = depth) < 510) await fire(ctx, Ping({ depth: depth + 1 }));
       }, { eager: true }),
-    ]);
+    ], stopCycles);
     await fire(outbox, ping);
     assert.deepEqual([reached, await owed(outbox)], [500, 1]);
     await deliverPending(outbox);
@@ -85,7 +97,7 @@ describe("a cycle of receivers", () => {
           receiver(Pong, "answer", async ({ depth }, ctx) => {
             if ((reached = depth) < 1010) await fire(ctx, Ping({ depth: depth + 1 }));
           }, { mode }),
-        ]);
+        ], stopCycles);
         await fire(outbox, ping);
         await drainOutbox(outbox);
         assert.match(logs.problems().join(), /cycle of receivers .*receiver "(echo|answer)"/);
@@ -101,7 +113,7 @@ describe("a cycle of receivers", () => {
       await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
         calls++;
         if (depth === 1) await Promise.all(upTo(width).map(() => fire(ctx, Ping({ depth: 2 }))));
-      }, { mode })], { batchSize: 1 });
+      }, { mode })], { ...stopCycles, batchSize: 1 });
       await fire(outbox, ping);
       await drainOutbox(outbox);
       assert.equal(calls, width + 1);
@@ -115,7 +127,7 @@ describe("a cycle of receivers", () => {
         const next = () => fire(outbox, Ping({ depth: depth + 1 }));
         if (depth === 1100) return done.resolve();
         return afterCommit === "await" ? void setTimeout(next) : next().then(() => done.promise);
-      }, onCommit)], { afterCommit });
+      }, onCommit)], { ...stopCycles, afterCommit });
       await fire(outbox, ping);
       await done.promise;
     });

@@ -1,8 +1,28 @@
+import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fire, fireAll } from "../../../mod.ts";
-import { assertRollsBack, ping } from "./cycles.ts";
+import { fire, fireAll, receiver } from "../../../mod.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { assertRollsBack, CYCLE, open, Ping, ping } from "./cycles.ts";
 
-describe("a cycle rolls back if an inline receiver", () => {
+describe("by default, a long chain runs to its end with one warning", () => {
+  for (const mode of ["inline", "on-commit"] as const) {
+    it(`if its receiver is ${mode}`, async () => {
+      const logs = await recordLogs();
+      let reached = 0;
+      await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
+        if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
+      }, { mode })]);
+      await fire(outbox, ping);
+      assert.equal(reached, 1100);
+      const [warning, ...others] = logs.problems();
+      assert.match(warning!, CYCLE);
+      assert.match(warning!, /^warning: .* stopCycles: true$/);
+      assert.deepEqual(others, []);
+    });
+  }
+});
+
+describe("with stopCycles, a cycle rolls back if an inline receiver", () => {
   it("fires into its context", () => assertRollsBack((ctx) => fire(ctx, ping)));
   it("fires two events", () => assertRollsBack((ctx) => fireAll(ctx, [ping, ping])));
   it("does not await its fire", () => assertRollsBack((ctx) => void fire(ctx, ping)));
