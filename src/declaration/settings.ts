@@ -80,9 +80,10 @@ export interface Settings {
   /** Whether `fire` outside a transaction logs a warning, once per event name. Default true. */
   readonly warnOutsideTransaction?: boolean;
   /**
-   * Whether to stop inline and on-commit receivers that fire each other's events 1,000 deep. An inline receiver then
-   * fails its transaction with a `RangeError`, and an on-commit receiver is skipped. Default false: the outbox warns
-   * once and continues, so a cycle that never ends uses up the process's memory.
+   * Whether to stop receivers that fire each other's events while a caller waits: at a depth of 1,000, or sooner if the
+   * cycle branches. An inline receiver then fails its transaction with a `RangeError`, an on-commit receiver is skipped,
+   * and an eager delivery is left to the relay. Default false: the outbox warns once and continues, so a cycle that
+   * never ends uses up the process's memory.
    */
   readonly stopCycles?: boolean;
   /**

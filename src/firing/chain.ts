@@ -1,9 +1,9 @@
 // Limits chains of receivers that a caller waits for. An inline, on-commit or eager receiver that fires an event waits
 // for that event's receivers in turn, so a cycle would use ever more memory and never return.
 //
-// A refused eager step stays owed, but another step's work is lost, and a long chain may still end. So inline and
-// on-commit steps only warn, unless `stopCycles` is set. A cycle with an eager step always ends at that step: the others
-// count only the steps since the last eager one.
+// A long chain may still end, so reaching a limit only logs a warning, unless `stopCycles` is set. A refused eager step
+// stays owed, but another step's work is lost. So the others count only the steps since the last eager one, which lets
+// the eager step of a mixed cycle reach the limit first.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
@@ -34,7 +34,7 @@ interface Waiter {
 interface Chain {
   deepStarted: number;
   deepRunning: number;
-  /** The cycle that reached a limit. Every later repeat is over it too, or each branch would run to the limit. */
+  /** Describes the cycle once a limit is reached. Shared, so that other branches need not each run to the limit. */
   cycle: string | undefined;
 }
 
@@ -73,7 +73,7 @@ export class ChainStep {
     if (repeats === 0) return;
     if (isAtLimit) chain.cycle ??= describeCycle([name, ...callers.map((caller) => caller.#name)]);
     if (chain.cycle === undefined) return;
-    if (isEager || core.settings.stopCycles) {
+    if (core.settings.stopCycles) {
       this.refusal = new RangeError(`Cannot continue ${chain.cycle}`);
     } else {
       warnOfCycle(core, chain.cycle);
@@ -115,7 +115,7 @@ export class ChainStep {
 }
 
 function warnOfCycle(core: Core, cycle: string): void {
-  if (!isFirstTime(core, `still in ${cycle}`)) return;
+  if (!isFirstTime(core, "cycle of receivers")) return;
   log.warn("the process may run out of memory in {cycle}. To stop such cycles, use the setting stopCycles: true", {
     cycle,
   });

@@ -54,12 +54,23 @@ describe("a cycle of receivers", () => {
     assert.deepEqual(logs.problems().map((line) => CYCLE.test(line)), [true]);
   });
 
+  it("warns once by default, wherever the cycle begins", async () => {
+    const logs = await recordLogs();
+    await using outbox = open([
+      receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), onCommit),
+      receiver(Pong, "answer", ({ depth }, ctx) => depth < 510 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
+    ]);
+    await fire(outbox, ping);
+    await fire(outbox, Pong({ depth: 1 }));
+    assert.deepEqual(logs.problems().map((line) => line.includes("stopCycles")), [true]);
+  });
+
   it("leaves an eager delivery owed, from which the chain goes on", async () => {
     const logs = await recordLogs();
     let reached = 0;
     await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
       if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
-    }, { eager: true })]);
+    }, { eager: true })], stopCycles);
     await fire(outbox, ping);
     assert.deepEqual([reached, await owed(outbox)], [1000, 1]);
     assert.match(logs.lines("warning", "firing").join(), CYCLE);
@@ -82,7 +93,10 @@ describe("a cycle of receivers", () => {
   });
 
   it("returns if an eager receiver fires two events", async () => {
-    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fireAll(ctx, [ping, ping]), { eager: true })]);
+    await using outbox = open(
+      [receiver(Ping, "echo", (_, ctx) => fireAll(ctx, [ping, ping]), { eager: true })],
+      stopCycles,
+    );
     await fire(outbox, ping);
     assert.ok(await owed(outbox) > 0);
   });

@@ -5,13 +5,13 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { assertRollsBack, CYCLE, open, Ping, ping } from "./cycles.ts";
 
 describe("by default, a long chain runs to its end with one warning", () => {
-  for (const mode of ["inline", "on-commit"] as const) {
+  for (const mode of ["inline", "on-commit", "eager"] as const) {
     it(`if its receiver is ${mode}`, async () => {
       const logs = await recordLogs();
       let reached = 0;
       await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
         if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
-      }, { mode })]);
+      }, mode === "eager" ? { eager: true } : { mode })]);
       await fire(outbox, ping);
       assert.equal(reached, 1100);
       const [warning, ...others] = logs.problems();
