@@ -9,9 +9,10 @@ import process from "node:process";
 import { bunPath, installTools } from "../../tools/install.ts";
 import { installBun } from "./bun.ts";
 import { findTests, PathError, sharedImportsOf } from "./find_tests.ts";
-import { runFile, type TestJob } from "./run_file.ts";
+import { planGroups } from "./plan.ts";
+import { runJob, type TestJob } from "./run_job.ts";
 import { readRunnerOptions } from "./runner_options.ts";
-import { isSlow, runtimesOf, suiteOf } from "./selection.ts";
+import { isSlow } from "./selection.ts";
 import { SuiteServers } from "./suite_servers.ts";
 
 interface Summary {
@@ -23,7 +24,7 @@ const options = readRunnerOptions(process.argv.slice(2));
 
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
-// Deno has no per-test timeout, so limit each file.
+// Deno has no per-test timeout, so limit each process.
 const timeoutMinutes = 20 * (options.postgresVersions?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.
@@ -67,22 +68,19 @@ function whyNothingRan(jobCount: number): string {
   return `No test with "${filter}" in its title ran ${where}. To look elsewhere, add the path of a file or a folder`;
 }
 
-/** Pairs each selected file with its runtimes, and starts their servers. */
+/** Plans a job for each process, and starts the servers that the jobs need. */
 async function prepareJobs(): Promise<TestJob[]> {
   const { files, titles } = await findTests(options.paths);
   const pattern = (options.filter === undefined ? titles : [options.filter])?.map(escapeRegExp).join("|");
   const bun = options.bunVersion === undefined ? bunPath : installBun(options.bunVersion);
   const jobs: TestJob[] = [];
   for (const suite of options.suites) {
-    const inSuite = files.filter((file) => suiteOf(file) === suite && (options.withSlow || !isSlow(file)));
     for (const runtime of ["deno", "bun", "node"] as const) {
-      const selected = inSuite.filter((file) => runtimesOf(file, suite, options.runtimes).includes(runtime));
-      if (selected.length === 0) continue;
-      const isPlain = options.usesPlainBun && suite === "core" && runtime === "bun";
+      const groups = planGroups(files, suite, runtime, options);
+      if (groups.length === 0) continue;
       const all = await servers.for(suite, runtime);
       for (const { names, env } of all) {
-        const extent = isPlain ? "every file in one process" : `${selected.length} test files`;
-        console.log(`${suite} under ${runtime} on ${names}: ${extent}`);
+        console.log(`${suite} under ${runtime} on ${names}: ${groups.flatMap(({ files }) => files).length} test files`);
         const common = {
           runtime,
           bun,
@@ -91,8 +89,7 @@ async function prepareJobs(): Promise<TestJob[]> {
           ...(pattern !== undefined && { titles: pattern }),
           ...(all.length > 1 && { server: names }),
         };
-        if (isPlain) jobs.push({ ...common, timeoutMinutes: 2 * timeoutMinutes });
-        else jobs.push(...selected.map((file) => ({ ...common, file })));
+        jobs.push(...groups.map((group) => ({ ...common, ...group })));
       }
     }
   }
@@ -103,18 +100,14 @@ function escapeRegExp(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }
 
-/**
- * Starts with the files that run many shared cases, and the slow ones, so that the workers finish together. A whole
- * suite in one process outlasts them all, so it comes first, and they give way to it.
- */
+/** Starts with the jobs that have many files, many shared cases or a slow file, so that the workers finish together. */
 function longestFirst(jobs: readonly TestJob[]): TestJob[] {
   const weights = new Map(jobs.map((job) => [job, weightOf(job)]));
-  const sorted = jobs.toSorted((a, b) => weights.get(b)! - weights.get(a)!);
-  return sorted.map((job) => ({ ...job, givesWay: job.file !== undefined && sorted[0]!.file === undefined }));
+  return jobs.toSorted((a, b) => weights.get(b)! - weights.get(a)!);
 }
 
-function weightOf({ file }: TestJob): number {
-  return file === undefined ? Infinity : sharedImportsOf(file).size + (isSlow(file) ? 20 : 0);
+function weightOf({ files }: TestJob): number {
+  return files.reduce((sum, file) => sum + sharedImportsOf(file).size + (isSlow(file) ? 20 : 1), 0);
 }
 
 async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
@@ -122,9 +115,9 @@ async function runAll(jobs: readonly TestJob[], sum: Summary): Promise<void> {
   let done = 0;
   await Promise.all(Array.from({ length: workers }, async () => {
     for (const job of queue) {
-      const { passed, skipped, failures, output, seconds } = await runFile(job, interrupted.signal);
+      const { passed, skipped, failures, output, seconds } = await runJob(job, interrupted.signal);
       if (interrupted.signal.aborted) return;
-      const title = `${job.runtime} ${job.file ?? "test"}${job.server ? ` on ${job.server}` : ""}`;
+      const title = `${job.runtime} ${job.name}${job.server ? ` on ${job.server}` : ""}`;
       const counts = Object.entries({ passed, skipped, FAILED: failures.length }).filter(([, count]) => count > 0)
         .map(([state, count]) => `${count} ${state}`).join(", ");
       done++;

@@ -9,9 +9,10 @@ const USAGE = `Usage: deno task test[:SUITE] [options] [part of a path ...]
 Without a path, runs the task's folder, except for its slow files. The suites are
 ${SUITES.join(", ")}.
 
-With CI set, and without a path, --filter or --all, Bun runs all of core as plain
-"bun test" does: in one process, and with the slow files.
+Plain "deno task test" runs each file of core once, under either Deno or Bun.
+With a path, --filter or --slow, it runs each under both.
 
+  --rest                   what plain "deno task test" leaves out: the other runtime, and slow files under Bun
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
   --bun-version 1.4.5      use this release of Bun, in place of the pinned one
@@ -28,8 +29,8 @@ export interface RunnerOptions {
   readonly runtimes: Runtime | "usual" | "all";
   readonly withSlow: boolean;
   readonly withRepeats: boolean;
-  /** Whether plain `bun test` runs the core suite. It finds state that leaks between files, but uses only one core. */
-  readonly usesPlainBun: boolean;
+  /** The first part of core runs each quick file under one runtime. Undefined if the run is not divided. */
+  readonly part: "first" | "rest" | undefined;
   readonly bunVersion: string | undefined;
   readonly postgresVersions: readonly number[] | undefined;
   readonly mysqlVersions: readonly string[] | undefined;
@@ -62,6 +63,7 @@ function parse(args: string[]): RunnerOptions {
       node: flag,
       slow: flag,
       all: flag,
+      rest: flag,
       verbose: flag,
       help: flag,
     },
@@ -74,14 +76,17 @@ function parse(args: string[]): RunnerOptions {
   if (suite === undefined) throw new Error(`No suite is called "${values.suite}"`);
   const runtimes = (["deno", "bun", "node"] as const).filter((runtime) => values[runtime]);
   if (runtimes.length > 1) throw new Error("Choose one of --deno, --bun and --node, or use --all");
+  const withSlow = values.slow || values.all || paths.length > 0 || values.filter !== undefined;
+  const isDivided = suite === "core" && !withSlow && runtimes.length === 0;
+  if (values.rest && !isDivided) throw new Error("Use --rest alone, as in: deno task test --rest");
   return {
     suites: values.suite === undefined && paths.length > 0 ? SUITES : [suite],
     paths,
     filter: values.filter,
     runtimes: runtimes[0] ?? (values.all ? "all" : "usual"),
-    withSlow: values.slow || values.all || paths.length > 0 || values.filter !== undefined,
+    withSlow,
     withRepeats: values.all,
-    usesPlainBun: Boolean(process.env.CI) && paths.length === 0 && values.filter === undefined && !values.all,
+    part: isDivided ? (values.rest ? "rest" : "first") : undefined,
     bunVersion: values["bun-version"],
     postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
     mysqlVersions: versionsOf("--mysql", values.mysql),

@@ -1,57 +1,53 @@
 /**
- * Runs one test file, or plain `bun test`, in a process of its own. With `deno test --parallel`, files would share
- * environment variables, so one file's `PGSSLMODE` would reach the commands that another starts.
+ * Runs a group of test files in a process of its own. With `deno test --parallel`, every file would share environment
+ * variables, so one file's `PGSSLMODE` would reach the commands that another starts.
  * @module
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readFileSync } from "node:fs";
-import { getPriority, setPriority } from "node:os";
 import process from "node:process";
 import { bunPath } from "../../tools/install.ts";
 import { KEEP_FREED_MEMORY } from "./allocator.ts";
 import { temporaryFile } from "./databases.ts";
 import { readJunit } from "./junit.ts";
 import { nodePath } from "./node.ts";
+import type { TestGroup } from "./plan.ts";
 import { NODE_FLAGS, type Runtime } from "./processes.ts";
 
-export interface TestJob {
+export interface TestJob extends TestGroup {
   readonly runtime: Runtime;
-  /** Without one, the runtime finds the files by its own configuration, and runs them in one process. */
-  readonly file?: string;
   readonly env: Record<string, string>;
-  /** Bun's executable, for the file and for the processes that it starts. By default, the pinned one. */
+  /** Bun's executable, for the tests and for the processes that they start. By default, the pinned one. */
   readonly bun?: string;
   readonly timeoutMinutes: number;
-  /** A regular expression for the titles of the tests to run. The file may have none that match. */
+  /** A regular expression for the titles of the tests to run. The files may have none that match. */
   readonly titles?: string;
   /** Tells apart the runs of one file on several servers. */
   readonly server?: string;
-  /** Lowers the process's priority, so that a longer job gets a whole core. */
-  readonly givesWay?: boolean;
 }
 
-export interface FileResult {
+export interface JobResult {
   readonly passed: number;
   readonly skipped: number;
-  /** The failed tests' names and errors, or why the file as a whole failed. */
+  /** The failed tests' names and errors, or why the process as a whole failed. */
   readonly failures: readonly string[];
   readonly output: string;
   readonly seconds: number;
 }
 
 /** Aborting the signal kills the process. */
-export async function runFile(
-  { runtime, file, env, bun = bunPath, timeoutMinutes, titles, givesWay }: TestJob,
+export async function runJob(
+  { runtime, files, env, bun = bunPath, timeoutMinutes, titles }: TestJob,
   signal: AbortSignal,
-): Promise<FileResult> {
+): Promise<JobResult> {
   await using report = temporaryFile("junit.xml");
   // Not a pipe, which a process left behind by a test would keep open.
   const logPath = `${report.path}.log`;
   const log = openSync(logPath, "a");
   const [command, ...args] = testCommand(runtime, bun, report.path, titles);
   const startedAt = performance.now();
-  const child = spawn(command, file === undefined ? args : [...args, `./${file}`], {
+  const child = spawn(command, [...args, ...fileArguments(runtime, files)], {
     env: {
       ...KEEP_FREED_MEMORY,
       ...process.env,
@@ -63,7 +59,6 @@ export async function runFile(
     },
     stdio: ["ignore", log, log],
   });
-  if (givesWay && child.pid !== undefined) setPriority(child.pid, Math.min(getPriority() + 5, 19));
   const failures: string[] = [];
   const kill = () => void child.kill("SIGKILL");
   signal.addEventListener("abort", kill);
@@ -83,9 +78,9 @@ export async function runFile(
   // Under a filter, Deno reports groups without tests as passed, and Node the file itself.
   const isSelected = (name: string): boolean =>
     titles === undefined ||
-    (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(file!));
+    (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(files[0]!));
   for (const test of inState("failed")) {
-    failures.push(`${file === undefined ? `${test.file}: ` : ""}${test.name}: ${test.error}`);
+    failures.push(`${runtime === "bun" && files.length > 1 ? `${test.file}: ` : ""}${test.name}: ${test.error}`);
   }
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
   if (failures.length === 0 && cases.length === 0 && titles === undefined) failures.push("ran no test");
@@ -96,6 +91,11 @@ export async function runFile(
     output: readFileSync(logPath, "utf8"),
     seconds: (performance.now() - startedAt) / 1000,
   };
+}
+
+function fileArguments(runtime: Runtime, files: readonly string[]): string[] {
+  const paths = files.map((file) => `./${file}`);
+  return runtime === "deno" && files.length > 1 ? ["tests/support/deno_group.ts", "--", ...paths] : paths;
 }
 
 function testCommand(runtime: Runtime, bun: string, report: string, titles: string | undefined): [string, ...string[]] {

@@ -1,0 +1,56 @@
+/** Decides which test files a run includes under each runtime, and which of them share a process. */
+import { sharedImportsOf } from "./find_tests.ts";
+import type { Runtime } from "./processes.ts";
+import type { RunnerOptions } from "./runner_options.ts";
+import { isSlow, runtimesOf, type Suite, suiteOf } from "./selection.ts";
+
+/** Test files that run in one process. */
+export interface TestGroup {
+  /** The only file, or the folder of several. */
+  readonly name: string;
+  readonly files: readonly string[];
+}
+
+/** Returns the groups of one suite's files that run under `runtime`. */
+export function planGroups(
+  found: readonly string[],
+  suite: Suite,
+  runtime: Runtime,
+  options: RunnerOptions,
+): TestGroup[] {
+  const files = found.filter((file) =>
+    suiteOf(file) === suite && runtimesOf(file, suite, options.runtimes).includes(runtime)
+  );
+  const quick = files.filter((file) => !isSlow(file));
+  if (options.part === "first") return byFolder(quick.filter((file) => firstRuntimeOf(file) === runtime));
+  if (options.part === "rest") {
+    // Plain `bun test` runs every file in one process. To find state that leaks there, this repeats Bun's first part.
+    if (runtime === "bun") return [{ name: "tests/core/", files: quick }, ...files.filter(isSlow).map(alone)];
+    return byFolder(quick.filter((file) => firstRuntimeOf(file) !== runtime));
+  }
+  const selected = options.withSlow ? files : quick;
+  // The other suites change environment variables and drivers, so their files cannot share a process.
+  return suite === "core" && runtime !== "node" ? byFolder(selected) : selected.map(alone);
+}
+
+/** Bun runs the large files faster, so Deno takes the small ones. */
+function firstRuntimeOf(file: string): Runtime {
+  const runtimes = runtimesOf(file, "core", "usual");
+  if (runtimes.length === 1) return runtimes[0]!;
+  return isLarge(file) ? "bun" : "deno";
+}
+
+/** Whether a file is slow, or runs a whole shared suite on some driver. */
+function isLarge(file: string): boolean {
+  return isSlow(file) || [...sharedImportsOf(file)].some((imported) => imported.endsWith("/suite.ts"));
+}
+
+/** Groups the small files of each folder, because loading the library takes longer than most of their tests. */
+function byFolder(files: readonly string[]): TestGroup[] {
+  const groups = Map.groupBy(files, (file) => isLarge(file) ? file : file.replace(/[^/]+$/, ""));
+  return [...groups].map(([name, files]) => files.length === 1 ? alone(files[0]!) : { name, files });
+}
+
+function alone(file: string): TestGroup {
+  return { name: file, files: [file] };
+}
