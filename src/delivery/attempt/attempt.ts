@@ -55,6 +55,8 @@ export class Attempt {
   // Scheduler
   /** Set when this attempt tests whether a suspended lane or target has recovered. */
   probes: readonly Probe[] | undefined;
+  /** Whether it started as the probe of one target under `circuitBreaker`. */
+  probesTarget = false;
   /** Set while it runs, if its receiver has targets. */
   slot: TargetSlot | undefined;
   /** Set if it has failed in a way that could be its own fault or an outage. */

@@ -32,7 +32,7 @@ export class OpenBatches {
 
   /** Whether the attempt would join an open batch. */
   hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
-    return this.#open.size > 0 && !isLastRetry(attempt) && this.#open.has(keyOf(attempt, group));
+    return this.#open.size > 0 && !runsAlone(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -46,7 +46,7 @@ export class OpenBatches {
   join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
-    const isAlone = isLastRetry(attempt);
+    const isAlone = runsAlone(attempt);
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = this.#open.get(key)?.max ??
@@ -73,11 +73,13 @@ export class OpenBatches {
   }
 
   /** Adjusts the size of the receiver's next batches to an attempt's outcome. */
-  onExecuted({ receiver, batch, outcome }: Attempt): void {
+  onExecuted({ receiver, batch, outcome, probesTarget }: Attempt): void {
     if (batch === undefined || !receiver!.policy.circuitBreaker) return;
     const { key } = receiver!;
     const size = this.#slowStart.get(key);
     if (outcome?.kind === "succeeded" && size !== undefined) this.#slowStart.set(key, size + 1);
+    // A target that is still down says nothing about the other targets' batches.
+    if (probesTarget) return;
     if (outcome?.kind === "failed" && batch.running.every((member) => member.outcome?.kind === "failed")) {
       this.#slowStart.set(key, Math.max(1, batch.running.length >> 1));
     }
@@ -102,6 +104,11 @@ export function groupForBatches(attempts: readonly Attempt[]): readonly Attempt[
 
 function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undefined): unknown {
   return typeof group === "string" ? `${receiverKey}\0${group}` : group ?? receiverKey;
+}
+
+/** A target's probe is likely to fail, and must not fail other targets' deliveries with it. */
+function runsAlone(attempt: Attempt): boolean {
+  return attempt.probesTarget || isLastRetry(attempt);
 }
 
 /** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */

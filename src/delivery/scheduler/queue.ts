@@ -65,6 +65,13 @@ export class AttemptQueue implements WaitingRows {
     if (this.target) this.target.queued += change;
   }
 
+  /** Whether the first entry would start as the probe of a target that `circuitBreaker` has suspended. */
+  get probesTarget(): boolean {
+    const { hasTargets, receiver, targetBreaker } = this.state;
+    if (!hasTargets || !receiver?.policy.circuitBreaker) return false;
+    return targetBreaker?.allowance(this.firstRow.target) === 1;
+  }
+
   /** Which batches these attempts may join. Undefined unless the receiver has both batches and targets. */
   get batchGroup(): BatchGroup | undefined {
     const { state, target } = this;

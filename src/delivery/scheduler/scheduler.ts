@@ -222,12 +222,12 @@ export class Scheduler {
     this.#isDispatching = false;
   }
 
-  readonly #joinsBatch = ({ entries, batchGroup }: AttemptQueue): boolean =>
-    this.#runner.batches.hasRoomFor(entries[0]!.attempt, batchGroup);
+  readonly #joinsBatch = (queue: AttemptQueue): boolean =>
+    this.#runner.batches.hasRoomFor(queue.entries[0]!.attempt, queue.batchGroup) && !queue.probesTarget;
 
   /** Takes the queue's first attempt, and either gives it a slot and starts it, or releases it. */
   #startNext(queue: AttemptQueue): void {
-    const { state, target, entries, batchGroup } = queue;
+    const { state, target, entries, batchGroup, probesTarget } = queue;
     const { attempt, submission, yieldsToProbe } = entries.shift()!;
     queue.count(-1);
     submission.started++;
@@ -244,6 +244,7 @@ export class Scheduler {
       return void this.#runner.release(attempt, this.#core.settings.pollMs);
     }
     attempt.probes = this.#admission.onStarted(state, state.targetOf(attempt.delivery), target);
+    attempt.probesTarget = probesTarget;
     this.#running.add(attempt);
     if (!this.#runner.batches.join(attempt, batchGroup)) state.pool.acquire(state);
     if (target) {

@@ -13,6 +13,13 @@ export const circuitBreakerMutants: readonly Mutant[] = [
     ["a breaker probes the newest", "forProbes.size === 0", "true", "newest due deliveries"],
     ["a new breaker reads stored failures", "await this.#loadStoredFailures(rows);", "", "spares last attempts"],
   ]),
+  ...mutantsOf("src/delivery/executor/open_batches.ts", CASES, [
+    ["a target's probe runs alone", "attempt.probesTarget || ", "", "in a batch of its own"],
+    ["a target's probe shrinks no batch", "if (probesTarget) return;", "", "shrink other targets"],
+  ]),
+  ...mutantsOf("src/delivery/scheduler/scheduler.ts", CASES, [
+    ["a target's probe needs a slot", " && !queue.probesTarget", "", "in a batch of its own"],
+  ]),
   ...mutantsOf("src/storage/sql/destinations.ts", CASES, [
     ["a breaker probes only due rows", "and ${availableAt} <= ${db.clock(now)}", "", "newest due deliveries"],
     ["a breaker probes only heads of keys", "due.order_key is null or", "true or", "keeps the order of its key"],

@@ -1,7 +1,18 @@
 /** The cases of `circuitBreaker` that depend on each backend's queries. */
 import assert from "node:assert/strict";
-import { deliverPending, event, fire, receiver, type ReceiverOptions } from "../../../../mod.ts";
+import {
+  deliverPending,
+  type Duration,
+  event,
+  fire,
+  pause,
+  receiver,
+  type ReceiverOptions,
+  resume,
+} from "../../../../mod.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
+import { aboutTime } from "../timing.ts";
 
 const Synced = event<{ n: number; key?: string; to?: string }>("crm.synced", { key: ({ n, key }) => key ?? String(n) });
 const events = (count: number) => upTo(count).map((n) => Synced({ n }));
@@ -36,6 +47,30 @@ async function retryAfterSuccess(given: Given, failing: number, options: Receive
   return await deliverPending(cold(), { now: later({ minutes: 20 }) });
 }
 
+const healthyEvents = (count: number) => upTo(count).map((n) => Synced({ n: 100 + n, to: "healthy" }));
+
+/** A batch receiver that throws if any number is below 100. `onCall` gets the number of calls so far. */
+function openBatched(given: Given, onCall: (count: number) => unknown = () => {}, linger?: Duration) {
+  const batches: number[][] = [];
+  const running = { now: 0, most: 0 };
+  const outbox = given.outbox([receiver(Synced, "crm", async (payloads) => {
+    running.most = Math.max(running.most, ++running.now);
+    await onCall(batches.push(payloads.map(({ n }) => n)));
+    running.now--;
+    if (payloads.some(({ n }) => n < 100)) throw new Error("503");
+  }, { ...BY_ADDRESS, circuitBreaker: true, giveUpAfter: { days: 2 }, batch: { max: 10, ...linger && { linger } } })]);
+  return { outbox, batches, running };
+}
+
+/** Checks that several probes ran between the healthy batches, and that none shared one. */
+function assertProbedAlone(batches: number[][]) {
+  const isHealthy = (batch: number[]) => batch.some((n) => n > 100);
+  const probes = batches.slice(batches.findIndex(isHealthy), batches.findLastIndex(isHealthy) + 1)
+    .filter((batch) => batch.some((n) => n < 100));
+  assert.deepEqual(probes.filter(({ length }) => length > 1), []);
+  assert.ok(probes.length >= 2, JSON.stringify(batches));
+}
+
 export const breakerProbeCases: Cases = {
   "a pass probes with the newest due deliveries, and leaves none claimed": (given) => assertProbesNewest(given),
 
@@ -46,6 +81,74 @@ export const breakerProbeCases: Cases = {
     await given.fire(outbox, ...events(20), Synced({ n: 100, to: "other" }));
     assert.deepEqual(await deliverPending(outbox, { batchSize: 5 }), { failed: 10, succeeded: 1 });
     assert.deepEqual(calls.filter((n) => n < 100).slice(5), [20, 19, 18, 17, 16]);
+  },
+
+  "a pass probes a target in a batch of its own": async (given) => {
+    // The fifth failed call opens the circuit.
+    const { outbox, batches, running } = openBatched(
+      given,
+      (count): unknown => count === 5 && given.fire(outbox, ...healthyEvents(100)),
+    );
+    await given.fire(outbox, ...events(30));
+    const { succeeded } = await deliverPending(outbox, { batchSize: 25 });
+    assertProbedAlone(batches);
+    assert.deepEqual([succeeded, running.most], [100, 1]);
+  },
+
+  "a relay probes a target in a batch of its own": aboutTime(async (given) => {
+    // Lingering keeps a healthy batch open when a probe starts.
+    const { outbox, batches, running } = openBatched(given, () => takeTime(50), { milliseconds: 600 });
+    await given.fire(outbox, ...events(60));
+    await using relay = await given.relay(outbox, { concurrency: 1 });
+    await waitFor(() => batches.length > 5, { what: "the first probe" });
+    for (const _ of upTo(40)) {
+      await given.fire(outbox, ...healthyEvents(3));
+      await takeTime(250);
+    }
+    await takeTime(2000);
+    const { succeeded } = await relay.stop();
+    assertProbedAlone(batches);
+    assert.deepEqual([succeeded, running.most], [120, 1]);
+  }),
+
+  "a failed probe does not shrink other targets' batches": aboutTime(async (given) => {
+    const { outbox, batches } = openBatched(given);
+    await given.fire(outbox, ...events(60));
+    await using _relay = await given.relay(outbox, { concurrency: 1 });
+    for (const count of [20, 10]) {
+      await takeTime(10_000);
+      await given.fire(outbox, ...healthyEvents(count));
+    }
+    await takeTime(1000);
+    assert.equal(batches.findLast(([n]) => n! > 100)!.length, 10);
+  }),
+
+  "a paused target is not probed until it is resumed": aboutTime(async (given) => {
+    const { outbox, calls } = open(given, BY_ADDRESS);
+    const target = { receiver: "crm", target: "o'clock" };
+    await given.fire(outbox, ...events(20));
+    await using _relay = await given.relay(outbox, { concurrency: 1 });
+    await waitFor(() => calls.includes(20), { what: "the first probe" });
+    await pause(outbox, target);
+    await takeTime(30_000);
+    assert.deepEqual(calls, [1, 2, 3, 4, 5, 20]);
+    await resume(outbox, target);
+    await waitFor(() => calls.includes(19), { what: "the next probe" });
+  }),
+
+  "probes count against a target's rate limit": async (given) => {
+    const { outbox, calls } = open(given, { ...BY_ADDRESS, perTarget: { rateLimit: { max: 7, per: { hours: 1 } } } });
+    await given.fire(outbox, ...events(20));
+    await deliverPending(outbox);
+    await deliverPending(outbox);
+    assert.deepEqual(calls, [1, 2, 3, 4, 5, 20, 19]);
+  },
+
+  "a target is probed within its global concurrency": async (given) => {
+    const { outbox, calls } = open(given, { ...BY_ADDRESS, perTarget: { globalConcurrency: 1 } });
+    await given.fire(outbox, ...events(20));
+    await deliverPending(outbox);
+    assert.deepEqual(calls, [1, 2, 3, 4, 5, 20, 19, 18, 17, 16]);
   },
 
   "an untried delivery is probed before newer retries": async (given) => {
