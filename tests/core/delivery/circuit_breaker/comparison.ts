@@ -76,7 +76,7 @@ async function compare(scenario: typeof SCENARIOS[string], worker: Setup["worker
   if (!scenario.isClean) return;
   const callsPerMinute = withBreaker.callsInOutage / ((OUTAGE[1] - OUTAGE[0]) / 60);
   // A relay probes each second once every delivery has been tried, which a few batches achieve.
-  const limit = worker !== "a relay" ? 20 : shape === "batches" ? 70 : 25;
+  const limit = worker !== "a relay" ? 20 : shape.startsWith("batches") ? 70 : 25;
   assert.ok(callsPerMinute <= limit, `${callsPerMinute} calls per minute`);
 }
 
@@ -87,7 +87,8 @@ export function comparisons(part: "a sample" | "the rest"): void {
       for (const [w, worker] of WORKERS.entries()) {
         for (const [s, shape] of SHAPES.entries()) {
           const hasWorker = worker === "a relay" ? /200 bad|returns early/.test(name) : w === 1 + index % 3;
-          const isSampled = hasWorker && s === (index + w) % SHAPES.length;
+          // The last shape combines two others, so the sample leaves it out.
+          const isSampled = hasWorker && s === (index + w) % (SHAPES.length - 1);
           if (isSampled === (part === "a sample")) it(`${worker}, ${shape}`, () => compare(scenario, worker, shape));
         }
       }

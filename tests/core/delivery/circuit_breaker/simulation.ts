@@ -29,7 +29,7 @@ export interface Scenario {
 }
 
 export const WORKERS = ["a relay", "passes", "passes in new processes", "passes with a limit"] as const;
-export const SHAPES = ["single deliveries", "targets", "batches", "ordering keys"] as const;
+export const SHAPES = ["single deliveries", "targets", "batches", "ordering keys", "batches with targets"] as const;
 
 export interface Setup {
   readonly worker: typeof WORKERS[number];
@@ -79,19 +79,21 @@ function receiverOf(partner: Partner, { throwsRetryAfter, maxAttempts = 5 }: Sce
   const { shape, circuitBreaker } = setup;
   const options = { circuitBreaker, maxAttempts, giveUpAfter: { days: 2 } };
   const failure = () => throwsRetryAfter ? new RetryAfter({ seconds: 3 }) : new Error("503");
-  if (shape === "batches") {
+  const targets = shape.endsWith("targets") && { targets: () => ["partner", "another partner"] };
+  if (shape.startsWith("batches")) {
     return receiver(Sent, "crm", async (all, ctx) => {
-      const rejected = await partner.send(all.map(({ n }) => n));
+      const isForPartner = (index: number) => ctx.deliveries[index]!.target !== "another partner";
+      const rejected = await partner.send(all.filter((_, index) => isForPartner(index)).map(({ n }) => n));
       if (rejected.length === all.length) throw failure();
-      all.forEach(({ n }, index) => rejected.includes(n) && ctx.fail(index, failure()));
-    }, { ...options, batch: { max: 10 } });
+      all.forEach(({ n }, index) => isForPartner(index) && rejected.includes(n) && ctx.fail(index, failure()));
+    }, { ...options, ...targets, batch: { max: 10 } });
   }
   return receiver(Sent, "crm", async ({ n }, { target }) => {
     if (target !== "another partner" && (await partner.send([n])).length > 0) throw failure();
   }, {
     ...options,
     ordered: shape === "ordering keys",
-    ...shape === "targets" && { targets: () => ["partner", "another partner"] },
+    ...targets,
   });
 }
 
