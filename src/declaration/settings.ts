@@ -81,9 +81,9 @@ export interface Settings {
   readonly warnOutsideTransaction?: boolean;
   /**
    * Whether to stop receivers that fire each other's events while a caller waits: at a depth of 1,000, or sooner if the
-   * cycle branches. An inline receiver then fails its transaction with a `RangeError`, an on-commit receiver is skipped,
-   * and an eager delivery is left to the relay. Default false: the outbox warns once and continues, so a cycle that
-   * never ends uses up the process's memory.
+   * cycle branches. An inline receiver then fails its transaction with a `RangeError`, an on-commit receiver is
+   * skipped, and an eager delivery is left to the relay. Default false: the outbox warns once and continues, so a cycle
+   * that never ends uses up the process's memory.
    */
   readonly stopCycles?: boolean;
   /**

@@ -10,7 +10,6 @@ import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
 import { ChainStep, outsideChain, stepName } from "./chain.ts";
-import { isFirstTime } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
@@ -88,14 +87,13 @@ async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
   const eagerStep = eager[0] &&
     new ChainStep(core, stepName(eager[0].eventName, eager[0].eagerKeys.join('", "')), { isEager: true });
-  if (eagerStep?.refusal) logCycle(core, "warn", "eager deliveries were left to the relay", eagerStep.refusal);
   if (eagerStep && !eagerStep.refusal) await eagerStep.run(() => wakeAndDeliver(core, eager));
   else wake(core, fired);
   for (const event of fired) {
     for (const receiver of event.onCommit) {
       const step = new ChainStep(core, stepName(event.eventName, receiver.receiverKey));
-      if (step.refusal) logCycle(core, "error", "on-commit receivers were skipped", step.refusal);
-      else await step.run(receiver.call).catch((error) => logOnCommitFailure(core, event, receiver, error));
+      if (step.refusal) continue;
+      await step.run(receiver.call).catch((error) => logOnCommitFailure(core, event, receiver, error));
     }
   }
 }
@@ -117,10 +115,6 @@ async function wakeAndDeliver(core: Core, eager: readonly AfterCommit[]): Promis
       error: errorType(error),
     });
   }
-}
-
-function logCycle(core: Core, level: "warn" | "error", effect: string, { message }: RangeError): void {
-  if (isFirstTime(core, `${effect} ${message}`)) log[level](`${effect}. {reason}`, { reason: message });
 }
 
 function logOnCommitFailure(

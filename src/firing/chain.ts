@@ -42,7 +42,7 @@ const currentStep = new AsyncLocalStorage<ChainStep | undefined>();
 
 /** One call of a receiver, as the next step of the chain that the current code belongs to. */
 export class ChainStep {
-  /** Why this step must not run, if so. */
+  /** Why this step must not run, if so. It has already been logged. */
   readonly refusal: RangeError | undefined;
   readonly #name: string;
   readonly #transaction: Waiter | undefined;
@@ -75,11 +75,24 @@ export class ChainStep {
     if (chain.cycle === undefined) return;
     if (core.settings.stopCycles) {
       this.refusal = new RangeError(`Cannot continue ${chain.cycle}`);
+      this.#logRefusal(core, this.refusal);
     } else {
       warnOfCycle(core, chain.cycle);
       // Later steps skip the callers counted so far, or a long chain would take quadratic time.
       this.#caller = callers.at(-1)!.#caller;
     }
+  }
+
+  /**
+   * Logs once per event and receiver, so that one cycle does not hide another. An inline step also throws, but a relay
+   * or consumer that catches the error may log only its class.
+   */
+  #logRefusal(core: Core, { message }: RangeError): void {
+    if (!isFirstTime(core, `cycle stopped at ${this.#name}`)) return;
+    const properties = { step: this.#name, reason: message };
+    if (this.#isEager) log.warn("eager deliveries were left to the relay ({step}). {reason}", properties);
+    else if (this.#transaction) log.warn("an inline receiver was stopped ({step}). {reason}", properties);
+    else log.error("an on-commit receiver was skipped ({step}). {reason}", properties);
   }
 
   /** Runs the step's work. The receivers that it causes become the next steps. */

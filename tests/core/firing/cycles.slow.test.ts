@@ -65,6 +65,21 @@ describe("a cycle of receivers", () => {
     assert.deepEqual(logs.problems().map((line) => line.includes("stopCycles")), [true]);
   });
 
+  it("logs each skipped receiver once, whichever path leads to it", async () => {
+    const logs = await recordLogs();
+    let next = Ping;
+    await using outbox = open([
+      receiver(Ping, "echo", (payload, ctx) => fire(ctx, next(payload)), onCommit),
+      receiver(Pong, "answer", (_, ctx) => fire(ctx, ping), onCommit),
+    ], stopCycles);
+    await fire(outbox, ping);
+    next = Pong;
+    await fire(outbox, ping);
+    assert.equal(logs.problems().length, 1);
+    await fire(outbox, Pong({ depth: 1 }));
+    assert.deepEqual(logs.problems().map((line) => /skipped \(.*?"(\w+)"\)/.exec(line)?.[1]), ["echo", "answer"]);
+  });
+
   it("leaves an eager delivery owed, from which the chain goes on", async () => {
     const logs = await recordLogs();
     let reached = 0;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { fire, fireAll, receiver } from "../../../mod.ts";
+import { consumer, fire, fireAll, handle, receiveMessage, receiver } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { assertRollsBack, CYCLE, open, Ping, ping } from "./cycles.ts";
+import { assertRollsBack, CYCLE, open, Ping, ping, stopCycles } from "./cycles.ts";
 
 describe("by default, a long chain runs to its end with one warning", () => {
   for (const mode of ["inline", "on-commit", "eager"] as const) {
@@ -26,4 +26,17 @@ describe("with stopCycles, a cycle rolls back if an inline receiver", () => {
   it("fires into its context", () => assertRollsBack((ctx) => fire(ctx, ping)));
   it("fires two events", () => assertRollsBack((ctx) => fireAll(ctx, [ping, ping])));
   it("does not await its fire", () => assertRollsBack((ctx) => void fire(ctx, ping)));
+});
+
+describe("with stopCycles, the log", () => {
+  it("names an inline cycle that fails a consumer's handler, once", async () => {
+    const logs = await recordLogs();
+    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping), { mode: "inline" })], stopCycles);
+    const pings = consumer("pings", { outbox, handlers: { ping: handle(Ping, (_, ctx) => fire(ctx, ping)) } });
+    for (const id of [crypto.randomUUID(), crypto.randomUUID()]) {
+      const body = new TextEncoder().encode(JSON.stringify({ event_id: id, version: 1, payload: { depth: 1 } }));
+      assert.equal(await receiveMessage(pings, { topic: "ping", id, key: null, headers: {}, body }), "parked");
+    }
+    assert.deepEqual(logs.problems().map((line) => CYCLE.test(line)), [true, false, false]);
+  });
 });
