@@ -91,7 +91,7 @@ const application = recipeFiles("The application");
 
 /** The launcher puts the executable in place on first use, if npm ran no install script. */
 async function installOnDeno(version: string, files: Files): Promise<string> {
-  const cwd = await installApplication([`deno@${version}`, "postgres@4", "hono@5"], files);
+  const cwd = await installApplication([`deno@${version}`, "postgres@4", "pg@8", "hono@5"], files);
   assert.equal((await run(cwd, "node_modules/.bin/deno", "--version")).split(" ")[1], version);
   return cwd;
 }
@@ -127,7 +127,7 @@ const HOSTS: Record<string, Host> = {
     async install() {
       const compilerOptions = { module: "nodenext", strict: true, skipLibCheck: true, types: ["node"] };
       const cwd = await installApplication(
-        ["@vercel/functions@3.13.0", "postgres@4", "hono@5", "typescript@6.0.3", "@types/node@24"],
+        ["@vercel/functions@3.13.0", "pg@8", "@types/pg@8", "hono@5", "typescript@6.0.3", "@types/node@24"],
         {
           ...recipeFiles("Vercel"),
           ...application,

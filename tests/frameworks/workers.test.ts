@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { env, root } from "../install/project.ts";
+import { env, root, run } from "../install/project.ts";
+import { installPackage } from "../support/debian.ts";
 import { freePort } from "../support/free_port.ts";
+import { pgbouncer, startPgbouncer } from "../support/pgbouncer.ts";
 import { startExecutable } from "../support/processes.ts";
+import { tcpProxy } from "../support/tcp_proxy.ts";
 import { installApplication } from "./application.ts";
 import type { Server } from "./server.ts";
-import { assertRecipeWorks, recipeFiles, startMailService } from "./serverless.ts";
+import { assertRecipeWorks, recipeFiles, type RecipeUrls, startMailService } from "./serverless.ts";
 import { placeOrder, shopDatabase } from "./shop.ts";
 
 const OFFLINE = {
@@ -62,21 +65,33 @@ export default {
 };`;
 
 const recipe = recipeFiles("Cloudflare Workers");
-const cwd = await installApplication(["wrangler@4.173.1", "postgres@4"], {
+const config = JSON.parse(recipe["wrangler.json"]!);
+const packages = ["wrangler@4.173.1", "postgres@4", "pg@8", "@types/pg@8", "@types/node@24", "typescript@6.0.3"];
+const cwd = await installApplication(packages, {
   ...recipeFiles("The application"),
   ...recipe,
+  "direct.ts": recipe["worker.ts"]!.replaceAll(", env.HYPERDRIVE.connectionString", ""),
+  "direct.json": JSON.stringify({ ...config, hyperdrive: undefined }),
   "joining.ts": JOINING,
   "joined_eager.ts": JOINED_EAGER,
   "timeouts.ts": TIMEOUTS,
 });
 
-async function withWorker(script: string, variables: Record<string, string>, work: (server: Server) => Promise<void>) {
+const wranglerEnv = { ...env, ...OFFLINE, XDG_CONFIG_HOME: cwd };
+
+/** `HYPERDRIVE` is the URL behind that binding. Without it, the Worker has only the other variables. */
+async function withWorker(
+  script: string,
+  { HYPERDRIVE, ...variables }: Record<string, string>,
+  work: (server: Server) => Promise<void>,
+) {
   const port = String(await freePort());
   const flags = Object.entries(variables).map(([name, value]) => `--var=${name}:${value}`);
+  flags.push(`--config=${HYPERDRIVE ? "wrangler.json" : "direct.json"}`);
   const server = startExecutable("node_modules/.bin/wrangler", {
     cwd,
     args: ["dev", script, "--local", "--ip=127.0.0.1", `--port=${port}`, ...flags],
-    env: { ...env, ...OFFLINE, XDG_CONFIG_HOME: cwd },
+    env: { ...wranglerEnv, CLOUDFLARE_HYPERDRIVE_LOCAL_CONNECTION_STRING_HYPERDRIVE: HYPERDRIVE ?? "" },
   });
   try {
     await server.line("Ready on");
@@ -89,14 +104,51 @@ async function withWorker(script: string, variables: Record<string, string>, wor
   }
 }
 
-it("a Worker responds before its eager deliveries end, and delivers and prunes from its cron triggers", async () => {
+function recipeUrls({ url }: Server): RecipeUrls {
+  const [deliver, prune] = config.triggers.crons;
+  const trigger = (cron: string) => `${url}/cdn-cgi/local/scheduled?${new URLSearchParams({ cron })}`;
+  return { shop: url, deliver: trigger(deliver), prune: trigger(prune) };
+}
+
+/** Wrangler requires a password, even if the server asks for none. */
+function withPassword(url: string): string {
+  const parsed = new URL(url);
+  parsed.password ||= "unused";
+  return parsed.href;
+}
+
+it("the Workers recipe compiles with the types that Wrangler generates", async () => {
+  await using types = startExecutable("node_modules/.bin/wrangler", { cwd, args: ["types"], env: wranglerEnv });
+  assert.equal((await types.exited).code, 0, types.stderr.join("\n"));
+  const flags = "--noEmit --strict --skipLibCheck --allowImportingTsExtensions --lib esnext --types node".split(" ");
+  await run(cwd, "node_modules/.bin/tsc", ...flags, "worker-configuration.d.ts", "worker.ts");
+});
+
+it("the Workers recipe runs on a Hyperdrive binding, and sends nothing that Hyperdrive does not support", async () => {
+  await using database = await shopDatabase(cwd, "./outbox.ts");
+  await using mail = await startMailService();
+  await using proxy = await tcpProxy(database.url);
+  const variables = { HYPERDRIVE: withPassword(proxy.url), MAIL_URL: mail.url };
+  await withWorker("worker.ts", variables, (server) => assertRecipeWorks(database, mail, recipeUrls(server)));
+  assert.match(proxy.sent, /insert into orders/);
+  assert.equal(proxy.sent.match(/\w*advisory\w*|\b(pg_notify|notify|listen|prepare|deallocate|discard)\b/gi), null);
+});
+
+// The local binding does not pool, so PgBouncer stands in for that.
+it("the Workers recipe runs behind a pooler that resets the session after each transaction", async () => {
+  installPackage(pgbouncer);
   await using database = await shopDatabase(cwd);
   await using mail = await startMailService();
-  const [deliver, prune] = JSON.parse(recipe["wrangler.json"]!).triggers.crons;
-  await withWorker("worker.ts", { DATABASE_URL: database.url, MAIL_URL: mail.url }, async ({ url }) => {
-    const trigger = (cron: string) => `${url}/cdn-cgi/local/scheduled?${new URLSearchParams({ cron })}`;
-    await assertRecipeWorks(database, mail, { shop: url, deliver: trigger(deliver), prune: trigger(prune) });
-  });
+  await using pooler = await startPgbouncer(database.url, "options", { server_reset_query_always: 1 });
+  const variables = { HYPERDRIVE: withPassword(pooler.url), MAIL_URL: mail.url };
+  await withWorker("worker.ts", variables, (server) => assertRecipeWorks(database, mail, recipeUrls(server)));
+});
+
+it("the Workers recipe runs on a direct connection", async () => {
+  await using database = await shopDatabase(cwd);
+  await using mail = await startMailService();
+  const variables = { DATABASE_URL: database.url, MAIL_URL: mail.url };
+  await withWorker("direct.ts", variables, (server) => assertRecipeWorks(database, mail, recipeUrls(server)));
 });
 
 it("a Worker joins a postgres.js transaction, and acknowledges in another", async () => {
