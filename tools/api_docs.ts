@@ -21,6 +21,9 @@ interface ModuleDoc {
 /** Without these rules, long signatures and examples make the pages wider than the window. */
 const NARROW_STYLES = `
 .ddoc > div, .docEntryHeader > div { min-width: 0; }
+@media (width >= 1024px) {
+  .ddoc .markdown pre, .ddoc .markdown pre code { font-size: 13px; white-space: pre-wrap; overflow-wrap: anywhere; }
+}
 @media (width < 1024px) {
   .ddoc > div { padding-inline: 0 !important; overflow-wrap: anywhere; }
   #topnav { height: auto; position: static; }
@@ -53,7 +56,7 @@ try {
       tagComment(sources.get(file)!, line, category);
     }
   }
-  for (const [file, lines] of sources) writeFileSync(file, lines.join("\n"));
+  for (const [file, lines] of sources) writeFileSync(file, withoutCompilerHints(lines.join("\n")));
   const [introduction] = readFileSync("mod.ts", "utf8").replace(" * @category Core\n", "").split(/(?<=\*\/\n)/, 1);
   const reexports = entryPoints.map(([, path]) => `export * from "${path}";\n`);
   writeFileSync(join(copy, "all.d.ts"), [introduction, ...reexports].join(""));
@@ -69,6 +72,14 @@ for (const page of globSync("**/*.html", { cwd: output })) linkToManual(join(out
 function linkToManual(page: string): void {
   const link = `<li style="margin-right: 1rem"><a href="${manualUrl}" class="contextLink">←&nbsp;Manual</a></li>`;
   writeFileSync(page, readFileSync(page, "utf8").replace('<ul class="breadcrumbs">', (list) => list + link));
+}
+
+/**
+ * Removes the parts of types that only put advice into the compiler's errors: `| (T & { "advice": never })`, which no
+ * value fits, and `& { "advice"?: never }`, which every value fits.
+ */
+function withoutCompilerHints(source: string): string {
+  return source.replace(/\| \((\w+ & )+\{ "[^"]+": never \}\)|& \{ "[^"]+"\?: never \}/g, "");
 }
 
 /** Adds the tag to the comment that ends above a line, counted from 0, unless it has one. */
