@@ -12,14 +12,14 @@ export interface Example {
   readonly prints: readonly string[];
 }
 
-/** Every example in the doc comments of the published files, in the README and in the guides of `docs/`. */
+/** Every example in the doc comments of the published files, the README, `docs/` and the site's home page. */
 export function examples(): Example[] {
   const inComments = sourceFiles("mod.ts", "relay.ts", "src").flatMap(({ path, text }) =>
     [...text.matchAll(/^[ \t]*\/\*\*[\s\S]*?\*\//gm)].flatMap((comment) =>
       fenced(path, comment[0].replace(/^[ \t]*\* ?/gm, ""), text.slice(0, comment.index).split("\n").length)
     )
   );
-  const pages = findPages("README.md", "docs/**/*.md");
+  const pages = findPages("README.md", "docs/**/*.md", "tools/site/home.md");
   return [...inComments, ...pages.flatMap((path) => fenced(path, readText(path), 1))];
 }
 

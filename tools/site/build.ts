@@ -5,21 +5,21 @@
  * @module
  */
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import process from "node:process";
 import { toString } from "mdast-util-to-string";
 import { build } from "vitepress";
 import type { Site } from "./config.ts";
 import { CONTENTS, llmsText, readContents, unlistedPages } from "./contents.ts";
-import { markdown, readPages, sitePath } from "./pages.ts";
+import { HOME, markdown, readPages, sitePath } from "./pages.ts";
 
 const here = import.meta.dirname!;
 const output = resolve("_site");
 const siteUrl = (process.env.SITE_URL ?? "").replace(/\/?$/, "/");
 
 const sections = readContents();
-const { pages, images, deadLinks } = readPages(["README.md", CONTENTS]);
+const { pages, images, deadLinks } = readPages([HOME, CONTENTS]);
 const problems = [...deadLinks, ...unlistedPages(sections).map((path) => `${path}: add this page to ${CONTENTS}`)];
 if (problems.length > 0) {
   console.error(problems.join("\n"));
@@ -29,7 +29,7 @@ if (problems.length > 0) {
 const site: Site = {
   base: new URL(siteUrl, "http://localhost").pathname,
   repository: process.env.SITE_REPOSITORY_URL,
-  summary: toString(pages.get("README.md")!.children.find(({ type }) => type === "paragraph")).replace(/\s+/g, " "),
+  summary: toString(pages.get(HOME)!.children.find(({ type }) => type === "paragraph")).replace(/\s+/g, " "),
   sections,
   files: Object.fromEntries([...pages.keys()].map((path) => [sitePath(path), path])),
 };
@@ -38,7 +38,7 @@ const site: Site = {
 const project = mkdtempSync(join(here, ".build-"));
 try {
   writePages(project);
-  cpSync(join(here, "theme"), join(project, ".vitepress/theme"), { recursive: true });
+  write(join(project, ".vitepress/theme/index.js"), 'export { default } from "../../../theme/index.ts";\n');
   write(
     join(project, ".vitepress/config.js"),
     `import { siteConfig } from "../../config.ts";\nexport default siteConfig(${JSON.stringify(site)});\n`,
@@ -50,7 +50,7 @@ try {
 // The Markdown is published too, because llms.txt links to it.
 writePages(output);
 write(join(output, "llms.txt"), llmsText(sections, site.summary, siteUrl));
-const apiDocs = ["run", "-A", join(here, "../api_docs.ts"), join(output, "api-reference"), site.base];
+const apiDocs = ["run", "-A", join(here, "../api_docs.ts"), join(output, "api-reference"), `${site.base}docs/`];
 execFileSync(process.execPath, apiDocs, { stdio: "inherit" });
 
 function writePages(folder: string): void {

@@ -47,5 +47,7 @@ export function llmsText(sections: Section[], summary: string, siteUrl: string):
     );
     return `## ${title}\n\n${items.join("")}`;
   });
-  return [`# owed\n\n> ${summary}\n\nThe [overview](${siteUrl}index.md) has a first example.\n`, ...lists].join("\n");
+  return [`# owed\n\n> ${summary}\n\nThe [overview](${siteUrl}overview.md) has a first example.\n`, ...lists].join(
+    "\n",
+  );
 }

@@ -6,7 +6,7 @@ import { slug } from "github-slugger";
 import type { MarkdownOptions, MarkdownRenderer } from "vitepress";
 
 /** The HTML that a page may use. Anything else that looks like a tag, such as `<T>`, is text. */
-const HTML = /^\s*<(!--|\/?(br|details|summary|kbd|sub|sup)\b)/;
+const HTML = /^\s*<(!--|\/?(br|details|summary|kbd|sub|sup|EventPath)\b)/;
 
 export const githubMarkdown: MarkdownOptions = {
   anchor: { slugify: (heading) => slug(heading) },

@@ -18,6 +18,8 @@ export interface Pages {
   readonly deadLinks: string[];
 }
 
+export const HOME = "tools/site/home.md";
+
 const IMAGE = /\.(png|svg|jpe?g|gif|webp)$/;
 const NOT_SOURCE = /^\.|^node_modules$|\.db(-\w+)?$/;
 
@@ -26,6 +28,8 @@ export const markdown = remark().use(remarkGfm, { tablePipeAlign: false }).data(
 /** Where a file of the repository lies among the site's sources. */
 export function sitePath(path: string): string {
   if (IMAGE.test(path)) return path;
+  if (path === HOME) return "index.md";
+  if (path === "README.md") return "overview.md";
   const page = path.endsWith(".md") ? path.replace(/README\.md$/, "index.md") : `source/${path}.md`;
   // VitePress and GitHub Pages leave out names that start with a dot.
   return page.replace(/(^|\/)\./g, "$1");

@@ -8,7 +8,7 @@ const all = examples();
 
 describe("documentation examples", () => {
   it("are found", () => {
-    for (const place of ["src/", "README.md", "docs/operations/"]) {
+    for (const place of ["src/", "README.md", "docs/operations/", "tools/site/home.md"]) {
       assert.ok(all.some(({ title }) => title.startsWith(place)), place);
     }
   });
