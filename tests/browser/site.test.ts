@@ -1,6 +1,15 @@
 import assert from "node:assert/strict";
 import { spawnSync, type SpawnSyncReturns } from "node:child_process";
-import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  cpSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import process from "node:process";
 import { after, before, describe, it } from "node:test";
@@ -114,21 +123,32 @@ describe("the site under a base path", () => {
     return await response.text();
   }
 
-  it("leads from the home page to the tutorial, the API reference and back", async () => {
+  it("leads from the home page to the tutorial, the API reference and the manual", async () => {
     await using page = await open("");
-    assert.equal(await page.locator(".edit-link a").getAttribute("href"), `${REPOSITORY}/blob/main/README.md`);
+    await page.getByRole("figure", { name: "The path of an event" }).waitFor();
     assert.equal(
       await page.getByRole("banner").getByRole("link", { name: "llms" }).getAttribute("href"),
       `${BASE}llms.txt`,
     );
-    await page.locator(".VPSidebar").getByRole("link", { name: "Tutorial" }).click();
+    await page.getByRole("link", { name: "Get started" }).click();
     await page.getByRole("heading", { level: 1, name: "Tutorial" }).waitFor();
     await page.getByRole("banner").getByRole("link", { name: "API reference" }).click();
     await page.getByRole("link", { name: "Core", exact: true }).first().click();
     await page.getByRole("link", { name: "createOutbox", exact: true }).first().click();
     await page.getByRole("link", { name: "← Manual" }).click();
     await page.locator(".VPSidebar").waitFor();
-    assert.equal(page.url(), server.url + BASE);
+    assert.equal(page.url(), `${server.url}${BASE}docs/`);
+  });
+
+  it("shows the README as the overview", async () => {
+    await using page = await open("overview.html");
+    assert.equal(await page.locator(".edit-link a").getAttribute("href"), `${REPOSITORY}/blob/main/README.md`);
+  });
+
+  it("fits the home page on a phone", async () => {
+    await using page = await open("");
+    await page.setViewportSize({ width: 390, height: 800 });
+    assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 390);
   });
 
   const homes = {
@@ -153,12 +173,57 @@ describe("the site under a base path", () => {
     });
   }
 
-  it("ranks the installation page in the first three results for install", async () => {
-    await using page = await open("");
-    await page.getByRole("button", { name: "Search" }).click();
-    await page.locator("#localsearch-input").fill("install");
-    const links = await Promise.all([0, 1, 2].map((n) => page.locator("a.result").nth(n).getAttribute("href")));
-    assert.ok(links.includes(`${BASE}docs/installation.html#install-owed`), links.join(", "));
+  const answers: Record<string, string> = {
+    "install": "installation.html#install-owed",
+    "send an email 3 days later": "guides/scheduling.html",
+    "run a job every night": "guides/scheduling.html",
+    "why is my receiver not running": "operations/troubleshooting.html#a-receiver-is-not-running",
+    "My handler doesn't run": "operations/troubleshooting.html#a-receiver-is-not-running",
+    "How do I clean up old events?": "operations/production.html#delete-old-events",
+    "does it work with Prisma": "guides/orms.html#prisma",
+    "what happens if the worker crashed": "operations/relay.html#when-a-relay-crashes",
+    "kuber": "operations/deployment.html#kubernetes",
+    "dashbord": "operations/dashboard.html",
+  };
+  for (const [question, answer] of Object.entries(answers)) {
+    it(`answers "${question}" in the first three results`, async () => {
+      await using page = await open("");
+      await page.getByRole("button", { name: "Search" }).click();
+      await page.locator("#localsearch-input").fill(question);
+      const results = page.locator("a.result");
+      await results.first().waitFor();
+      const links = await Promise.all((await results.all()).slice(0, 3).map((link) => link.getAttribute("href")));
+      assert.ok(links.some((link) => link?.startsWith(`${BASE}docs/${answer}`)), links.join(", "));
+    });
+  }
+
+  /** The built pages whose HTML matches. */
+  function pagesWith(pattern: RegExp): string[] {
+    const cwd = join(copy.path, "_site");
+    return globSync("**/*.html", { cwd }).filter((path) => pattern.test(readFileSync(join(cwd, path), "utf8")));
+  }
+
+  it("shows every example without sideways scrolling at 1360 pixels", async () => {
+    await using page = await browser.newPage({ viewport: { width: 1360, height: 900 }, javaScriptEnabled: false });
+    page.setDefaultTimeout(HANG_LIMIT_MS);
+    const paths = pagesWith(/<pre\b/);
+    assert.ok(paths.includes("index.html") && paths.includes("api-reference/~/fire.html"));
+    const scrolling: string[] = [];
+    for (const path of paths) {
+      await page.goto(server.url + BASE + path);
+      const scrolls = await page.evaluate(
+        "[...document.querySelectorAll('html, pre, pre > code')].some((box) => box.scrollWidth > box.clientWidth)",
+      );
+      if (scrolls) scrolling.push(path);
+    }
+    assert.deepEqual(scrolling, []);
+  });
+
+  it("keeps the compiler's hints out of the API reference", async () => {
+    const hints = pagesWith(/, pass (joinTransaction|withOrm)\(/);
+    assert.deepEqual(hints.filter((path) => path.startsWith("api-reference")), []);
+    const html = await download(`${BASE}api-reference/~/fire.html`);
+    assert.match(html.replace(/<[^>]+>/g, ""), /into: FireInto,/);
   });
 
   for (const width of [390, 1280]) {
@@ -172,7 +237,7 @@ describe("the site under a base path", () => {
 
   it("adds no hidden words to a heading", async () => {
     await using page = await open("docs/guides/ordering.html");
-    assert.equal(await page.locator("h1").textContent(), "Ordering \u200B");
+    assert.equal(await page.locator("h1").textContent(), "Process events in order \u200B");
   });
 
   it("shows braces, type parameters, code, diagrams and linked source files", async () => {
@@ -194,7 +259,9 @@ describe("the site under a base path", () => {
 
   it("gives every heading the anchor that GitHub gives it", async () => {
     for (const path of [...findPages("docs/**/*.md", "*.md"), "docs/sample.md"]) {
-      const html = await download(BASE + path.replace("README.md", "").replace(/\.md$/, ".html"));
+      const html = await download(
+        BASE + path.replace(/^README/, "overview").replace("README.md", "").replace(/\.md$/, ".html"),
+      );
       const ids = [...html.matchAll(/<h\d id="(.+?)"/g)].map(([, id]) => id);
       assert.deepEqual(ids, [...anchors(readFileSync(join(copy.path, path), "utf8"))], path);
     }
