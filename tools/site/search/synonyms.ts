@@ -1,14 +1,13 @@
 /** The manual's words, each with the words that readers bring from other libraries. A search looks for both. */
 export const SYNONYMS: Readonly<Record<string, string>> = {
   "alert": "notified alarm",
-  "application": "app",
   "backlog": "pile lag",
   "batch": "bulk",
   "cancel": "undo unschedule",
   "change": "evolve modify",
   "compare": "vs versus alternative",
   "concurrency": "parallel simultaneous",
-  "dashboard": "ui gui admin",
+  "dashboard": "ui gui admin interface panel",
   "database": "db",
   "declare": "define",
   "delete": "purge clean cleanup",
@@ -36,7 +35,7 @@ export const SYNONYMS: Readonly<Record<string, string>> = {
   "see": "view inspect",
   "serverless": "lambda netlify",
   "service": "microservice",
-  "several": "multiple two",
+  "several": "multiple two three",
   "test": "mock stub",
   "throughput": "fast faster speed performance",
 };

@@ -16,6 +16,7 @@ const STOP_WORDS: ReadonlySet<string> = new Set(
 /** Words that count as another, in the manual and in a query: our own synonyms, and forms that the stemmer misses. */
 const SAME_AS: ReadonlyMap<string, string> = new Map(
   Object.entries({
+    app: "application",
     delivery: "deliver",
     failure: "fail",
     handler: "receiver",
