@@ -95,7 +95,7 @@ export async function runJob(
 
 function fileArguments(runtime: Runtime, files: readonly string[]): string[] {
   const paths = files.map((file) => `./${file}`);
-  return runtime === "deno" && files.length > 1 ? ["tests/support/deno_group.ts", "--", ...paths] : paths;
+  return runtime === "deno" && files.length > 1 ? ["tests/support/deno_group.spec.ts", "--", ...paths] : paths;
 }
 
 function testCommand(runtime: Runtime, bun: string, report: string, titles: string | undefined): [string, ...string[]] {

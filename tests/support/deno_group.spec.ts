@@ -1,6 +1,6 @@
 /**
  * Registers the tests of several files as one module. Given the files themselves, `deno test` would load the library
- * again for each.
+ * again for each. The name ends in `.spec.ts` because owed recognises a test by the name of the main module.
  * @module
  */
 import { pathToFileURL } from "node:url";
