@@ -1,4 +1,5 @@
 # Runs the tests for every change. The release tests run before publishing, or by hand from the Actions tab.
+# Each task of .ci/run is a job, so that "Re-run failed jobs" repeats only what failed.
 name: Test
 on:
   push:
@@ -7,7 +8,7 @@ on:
   workflow_dispatch:
     inputs:
       release:
-        description: Run the release tests, which take hours
+        description: Run the release tests
         type: boolean
         default: false
   workflow_call:
@@ -20,9 +21,32 @@ permissions:
   contents: read
 
 jobs:
-  test:
+  list:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.release && 360 || 60 }}
+    timeout-minutes: 5
+    outputs:
+      tasks: ${{ steps.list.outputs.tasks }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - id: list
+        shell: bash # with pipefail
+        env:
+          TIER: ${{ inputs.release && '--release' || '' }}
+        run: |
+          tasks=$(bash .ci/run ${TIER:+"$TIER"} --list | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "tasks=$tasks" >>"$GITHUB_OUTPUT"
+
+  test:
+    name: ${{ matrix.task }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        task: ${{ fromJSON(needs.list.outputs.tasks) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: ${{ inputs.release && 360 || 45 }}
     container:
       # The tests install Debian's brokers and Chromium. Ubuntu ships Chromium only as a snap.
       image: node:24-bookworm
@@ -39,10 +63,6 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - if: ${{ !inputs.release }}
-        run: bash .ci/run
-      - if: inputs.release
-        run: bash .ci/run --release
-      - name: Run a relay built with deno compile, which downloads its runtime
-        if: inputs.release
-        run: tools/node_modules/.bin/deno task test:compile
+      - run: bash .ci/run --only "$TASK"
+        env:
+          TASK: ${{ matrix.task }}

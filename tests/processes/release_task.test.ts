@@ -9,7 +9,7 @@ import { readText } from "../support/source_files.ts";
 
 /** Stands in for Deno. It logs each task and passes two tests, but first runs $FAULT if the task is `test:node`. */
 const DENO = `#!/bin/sh
-[ "$1" = task ] && [ "$2" != check ] || exit 0
+[ "$1" = task ] || exit 0
 shift
 echo "$*" >> tools/tasks.log
 [ "$*" = test:node ] && eval "$FAULT"
@@ -107,5 +107,23 @@ describe("the release task", () => {
     const { tasks } = repository.run({ args: [] });
     assert.ok(tasks.includes("test"));
     assert.deepEqual(repository.run({ args: [] }).tasks, tasks);
+  });
+});
+
+describe("the tasks of the workflow's matrix", () => {
+  for (const [name, tier] of [["every change", []], ["a release", ["--release"]]] as const) {
+    it(`for ${name} are those of the whole run, one in each job`, async () => {
+      await using repository = checkout();
+      const listed = repository.run({ args: [...tier, "--list"] });
+      assert.deepEqual([listed.status, listed.tasks], [0, []]);
+      const jobs = listed.stdout.trim().split("\n").map((task) => repository.run({ args: ["--only", task] }).tasks);
+      assert.deepEqual(jobs, repository.run({ args: [...tier] }).tasks.map((task) => [task]));
+    });
+  }
+
+  it("fail their job if they fail or are unknown", async () => {
+    await using repository = checkout();
+    assert.equal(repository.run({ args: ["--only", "test:node"], fault: "exit 1" }).status, 1);
+    assert.equal(repository.run({ args: ["--only", "test:nothing"] }).status, 2);
   });
 });
