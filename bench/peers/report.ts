@@ -35,9 +35,7 @@ const TITLES: Readonly<Record<string, string>> = {
 export const HEADLINES: Readonly<Record<string, string>> = {
   fire: "Writing a row and firing",
   drain: "Delivering to a no-op handler",
-  hotkey: "Delivering in order, on one key",
   "drain-writes": "Delivering with an exactly-once write",
-  "drain-batches": "The same, in batches of 500",
   latency: "Starting a handler after the commit",
 };
 
@@ -57,17 +55,16 @@ export function ratiosOf(results: readonly Result[]): string[] {
 
 /** A Markdown table of owed's headline ratios to each peer under each runtime, and how to read it. */
 export function summaryOf(all: readonly Measurement[]): string {
-  const columns = distinct(all, "runtime").flatMap((runtime) =>
-    distinct(all, "contestant").filter((name) => !isOwed(name)).map((peer): Column => [
-      `${titleOf(runtime)}: ${titleOf(peer)}`,
-      (row) => advantageOf(row, runtime, "owed", peer),
-    ])
-  );
+  const runtimes = distinct(all, "runtime");
+  const columns = distinct(all, "contestant").filter((name) => !isOwed(name)).map((peer): Column => [
+    `Against ${titleOf(peer)}`,
+    (row) => runtimes.map((runtime) => withoutRange(advantageOf(row, runtime, "owed", peer))).join(" / "),
+  ]);
   const rows = Object.entries(HEADLINES).flatMap(([figure, label]) =>
     rowsOf(all).filter((row) => row.figure === figure).map((row): Row => ({ ...row, label }))
   );
-  const legend = `Each figure is owed's speed as a multiple of the peer's, so **higher is better**, and below 1 owed ` +
-    `is slower. It is the median of ${roundsOf(all)} rounds, with their range. A range that includes 1 is a tie.`;
+  const legend = `Each cell is owed's speed as a multiple of the peer's, under ${runtimes.map(titleOf).join(" / ")}. ` +
+    `Below 1, owed is slower.`;
   return `${tableOf("Speed of", rows, columns)}\n\n${legend}`;
 }
 
@@ -149,6 +146,10 @@ function advantageOf(row: Row, runtime: Runtime, owed: string, peer: string): st
 function ratioOf(values: readonly number[], others: readonly number[]): string {
   const ratios = values.map((value, round) => value / others[round]!);
   return `${median(ratios).toFixed(2)}x (${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)})`;
+}
+
+function withoutRange(ratio: string): string {
+  return ratio.replace(/ \(.+\)$/, "");
 }
 
 function distinct<Key extends keyof Measurement>(all: readonly Measurement[], key: Key): Measurement[Key][] {

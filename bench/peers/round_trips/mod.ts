@@ -18,7 +18,7 @@ const USAGE = `Usage: deno task bench:peers round-trips [--mysql] [--trace] [--p
 
   --mysql     also count on MySQL: the server at OWED_TEST_MYSQL_URL, or else a private one
   --trace     print each statement with its round and connection
-  --publish   write the tables into the README files; implies --mysql`;
+  --publish   write the table into bench/README.md; implies --mysql`;
 
 const FLAG = { type: "boolean" } as const;
 const OPTIONS = { mysql: FLAG, trace: FLAG, publish: FLAG, help: { ...FLAG, short: "h" } };
@@ -60,7 +60,7 @@ export async function main(args: string[]): Promise<number> {
   const table = tableOf(results);
   if (options.trace) printTraces(results);
   console.log(`Sequential round trips / connections / statements\n\n${table}`);
-  if (options.publish) publishSections({ table, summary: summaryOf(results) }, "counts");
+  if (options.publish) publishSections({ table }, "counts");
   return 0;
 }
 
@@ -86,16 +86,6 @@ function tableOf(results: Results): string {
     ...Object.values(results).map((costs) => costs[scenario]?.counts.join("/") ?? "n/a"),
   ]);
   return markdownTable(["Call", ...Object.keys(results)], rows);
-}
-
-/** The main README's table: what a new serverless instance pays for its first request. */
-function summaryOf(results: Results): string {
-  const titles = ["owed", "graphile-worker", "pg-boss"];
-  const rows = ["Sequential round trips", "Connections opened", "Statements"].map((label, index) => [
-    label,
-    ...titles.map((title) => String(results[title]!["write, fire and deliver, cold"]!.counts[index])),
-  ]);
-  return markdownTable(["Cold request (lower is better)", ...titles], rows);
 }
 
 function printTraces(results: Results): void {

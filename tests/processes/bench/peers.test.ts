@@ -74,33 +74,33 @@ describe("the peer benchmark", () => {
       ...measured("latency", "latency-p95", { owed: [9, 9, 9], pgboss: [9, 9, 9] }),
     ]).split("\n\n");
     assert.deepEqual(table!.split("\n"), [
-      "| Speed of | Deno: pg-boss |",
+      "| Speed of | Against pg-boss |",
       "| --- | ---: |",
-      "| Delivering to a no-op handler | 2.00x (0.50–4.00) |",
-      "| Starting a handler after the commit | 0.50x (0.25–0.75) |",
+      "| Delivering to a no-op handler | 2.00x |",
+      "| Starting a handler after the commit | 0.50x |",
     ]);
-    assert.match(legend!, /higher is better.*median of 3 rounds, with their range/);
+    assert.match(legend!, /under Deno\. Below 1, owed is slower/);
   });
 
   it("shows the same ratios in the README as in the full tables", () => {
     const ratiosIn = (page: string, label: string) =>
       readText(page).split("\n").filter((line) => line.startsWith(`| ${label} `))
-        .map((line) => line.match(/[\d.]+x \(.+?\)|n\/a/g) ?? []).filter((cells) => cells.length === 4);
+        .map((line) => line.match(/[\d.]+x/g) ?? []).filter((cells) => cells.length === 4);
     for (const [figure, headline] of Object.entries(HEADLINES)) {
       const label = workloads.find(({ labels }) => labels?.[figure])!.labels![figure]!;
       // The full tables go on to the ratios of owed on `pg`.
       const published = ratiosIn("bench/README.md", label).flatMap((ratios) => ratios.slice(0, 2));
       assert.equal(published.length, 4, label);
-      assert.deepEqual(ratiosIn("README.md", headline), [published]);
+      const [denoGraphile, denoPgboss, bunGraphile, bunPgboss] = published;
+      assert.deepEqual(ratiosIn("README.md", headline), [[denoGraphile, bunGraphile, denoPgboss, bunPgboss]]);
     }
   });
 
   it("shows the same cold request in the README as in the table of round trips", () => {
-    const cellsIn = (page: string, label: string) =>
-      readText(page).split("\n").find((line) => line.startsWith(`| ${label} `))!.match(/[\d/]+/g)!;
-    const [graphile, pgboss, owed] = cellsIn("bench/README.md", "Write, fire and deliver, cold");
-    const rows = ["Sequential round trips", "Connections opened", "Statements"].map((row) => cellsIn("README.md", row));
-    assert.deepEqual([0, 1, 2].map((column) => rows.map((cells) => cells[column]).join("/")), [owed, graphile, pgboss]);
+    const row = /^\| Write, fire and deliver, cold .+/m.exec(readText("bench/README.md"))![0];
+    const [graphile, pgboss, owed] = row.match(/(?<=\/)\d+(?=\/)/g)!;
+    const sentence = `owed opens ${owed} connections, graphile-worker ${graphile} and pg-boss ${pgboss}.`;
+    assert.ok(readText("README.md").replace(/\s+/g, " ").includes(sentence), sentence);
   });
 
   it("details both drivers, blocked peers and absent peers", () => {
