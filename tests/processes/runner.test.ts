@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdirSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { env } from "node:process";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { temporaryFile } from "../support/databases.ts";
@@ -13,6 +12,23 @@ const SUITE = "tests/core/outbox/virtual_time.test.ts";
 
 function runTests(...args: string[]): { status: number | null; stdout: string } {
   return spawnSync(runtimePath("deno"), ["task", "--quiet", "test", ...args], { cwd: root, encoding: "utf8" });
+}
+
+/** A folder with these test files below tests/core, for the real runner. */
+function projectWith(tests: Record<string, string>) {
+  const project = temporaryFile("project");
+  for (const [name, source] of Object.entries(tests)) {
+    const path = join(project.path, `tests/core/${name}.test.ts`);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, `import { it } from "node:test";\n${source}`);
+  }
+  for (const path of ["src", "tests/support", "package.json", "node_modules"]) {
+    symlinkSync(join(root, path), join(project.path, path));
+  }
+  const runner = ["run", "-A", `--config=${root}deno.json`, `${root}tests/support/runner.ts`];
+  const run = (...args: string[]) =>
+    spawnSync(runtimePath("deno"), [...runner, ...args], { cwd: project.path, encoding: "utf8" }).stdout;
+  return { ...project, run };
 }
 
 describe("the test runner", () => {
@@ -29,21 +45,32 @@ describe("the test runner", () => {
     });
   }
 
-  it("in CI, runs Bun's files in one process, and names the file that fails there", async () => {
-    await using project = temporaryFile("project");
-    mkdirSync(join(project.path, "tests/core"), { recursive: true });
-    const test = `import { it } from "node:test";
-      it("is alone", () => { if (globalThis.isTaken) throw new Error("leaked"); globalThis.isTaken = true; });`;
-    for (const name of ["a", "b"]) writeFileSync(join(project.path, `tests/core/${name}.test.ts`), test);
-    const args = ["run", "-A", `--config=${root}deno.json`, `${root}tests/support/runner.ts`, "--bun"];
-    const run = (CI: string) =>
-      spawnSync(runtimePath("deno"), args, { cwd: project.path, env: { ...env, CI }, encoding: "utf8" }).stdout;
-    assert.match(run(""), /\n2 passed, 0 failed\n$/);
+  it("with --rest, runs Bun's files in one process, and names the file that fails there", async () => {
+    const test =
+      `it("is alone", () => { if (globalThis.isTaken) throw new Error("leaked"); globalThis.isTaken = 1; });`;
+    await using project = projectWith({ "a/one": test, "b/one": test });
+    assert.match(project.run(), /\n2 passed, 0 failed\n$/);
     assert.match(
-      run("true"),
-      /\nFAILED bun test: tests\/core\/[ab]\.test\.ts: is alone: leaked\n\n1 passed, 1 failed\n$/,
+      project.run("--rest"),
+      /\nFAILED bun tests\/core\/: tests\/core\/[ab]\/one\.test\.ts: is alone: leaked\n\n1 passed, 1 failed\n$/,
     );
   });
+
+  for (
+    const [fault, source] of Object.entries({
+      "fails a test": `it("fails", () => { throw new Error("broken"); });`,
+      "cannot load": `throw new Error("broken");`,
+      "leaks a rejection": `it("leaks", () => new Promise((done) => {
+        Promise.reject(new Error("broken"));
+        setTimeout(done);
+      }));`,
+    })
+  ) {
+    it(`fails a group under Deno if one of its files ${fault}`, async () => {
+      await using project = projectWith({ "a/good": `it("passes", () => {});`, "a/wrong": source });
+      assert.match(project.run(), /broken.*a\/wrong\.test\.ts.*\nFAILED deno tests\/core\/a\/: /s);
+    });
+  }
 
   it("fails if one of its paths matches nothing", () => {
     const { status, stdout } = runTests("util/slot_list", "util/nowhere");

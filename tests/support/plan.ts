@@ -11,6 +11,20 @@ export interface TestGroup {
   readonly files: readonly string[];
 }
 
+/** Files that take long, and repeat cases on another driver or check what few changes affect. `--rest` runs them. */
+export const LEFT_TO_REST: readonly string[] = [
+  "tests/core/compatibility/types.test.ts",
+  "tests/core/consuming/bun_sqlite.bun.test.ts",
+  "tests/core/delivery/circuit_breaker/comparison.test.ts",
+  "tests/core/firing/cycles.test.ts",
+  "tests/core/outbox/bun_sqlite.bun.test.ts",
+  "tests/core/relay/idle_work.test.ts",
+  "tests/core/storage/builtin_sqlite_conformance.test.ts",
+  "tests/core/storage/pglite_conformance.test.ts",
+  "tests/core/storage/sqlite/ordered_plans.test.ts",
+  "tests/core/storage/sqlite/plans.test.ts",
+];
+
 /** Returns the groups of one suite's files that run under `runtime`. */
 export function planGroups(
   found: readonly string[],
@@ -33,8 +47,9 @@ export function planGroups(
   return suite === "core" && runtime !== "node" ? byFolder(selected) : selected.map(alone);
 }
 
-/** Bun runs the large files faster, so Deno takes the small ones. */
-function firstRuntimeOf(file: string): Runtime {
+/** The runtime of a file in the first part, if any. Bun runs the large files faster, so Deno takes the small ones. */
+function firstRuntimeOf(file: string): Runtime | undefined {
+  if (LEFT_TO_REST.includes(file)) return undefined;
   const runtimes = runtimesOf(file, "core", "usual");
   if (runtimes.length === 1) return runtimes[0]!;
   return isLarge(file) ? "bun" : "deno";

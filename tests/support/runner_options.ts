@@ -9,10 +9,10 @@ const USAGE = `Usage: deno task test[:SUITE] [options] [part of a path ...]
 Without a path, runs the task's folder, except for its slow files. The suites are
 ${SUITES.join(", ")}.
 
-Plain "deno task test" runs each file of core once, under either Deno or Bun.
+Plain "deno task test" runs most files of core once, under either Deno or Bun.
 With a path, --filter or --slow, it runs each under both.
 
-  --rest                   what plain "deno task test" leaves out: the other runtime, and slow files under Bun
+  --rest                   what plain "deno task test" leaves out: the other runtime, and the longer files
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
   --bun-version 1.4.5      use this release of Bun, in place of the pinned one
@@ -29,7 +29,7 @@ export interface RunnerOptions {
   readonly runtimes: Runtime | "usual" | "all";
   readonly withSlow: boolean;
   readonly withRepeats: boolean;
-  /** The first part of core runs each quick file under one runtime. Undefined if the run is not divided. */
+  /** The first part of core runs most files under one runtime. Undefined if the run is not divided. */
   readonly part: "first" | "rest" | undefined;
   readonly bunVersion: string | undefined;
   readonly postgresVersions: readonly number[] | undefined;

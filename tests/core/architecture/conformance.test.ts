@@ -5,6 +5,8 @@ import { topics as consumingTopics } from "../../suite/consuming/topics.ts";
 import { DRIVER_SENSITIVE } from "../../suite/driver_sensitive.ts";
 import { topics } from "../../suite/outbox/topics.ts";
 import { verbs } from "../../suite/storage/suite.ts";
+import { LEFT_TO_REST, planGroups } from "../../support/plan.ts";
+import { readRunnerOptions } from "../../support/runner_options.ts";
 import { suiteOf, SUITES } from "../../support/selection.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
 
@@ -29,8 +31,25 @@ describe("test selection", () => {
     assert.deepEqual(files.filter((file) => suiteOf(file) === undefined), []);
   });
 
+  const core = files.filter((file) => file.startsWith("tests/core/")).sort();
+  const quick = core.filter((file) => !file.includes(".slow."));
+  const planned = (runtime: "deno" | "bun", ...args: string[]) =>
+    planGroups(files, "core", runtime, readRunnerOptions(args)).flatMap((group) => group.files);
+
+  it("by default, runs each quick file of core under one runtime or leaves it to --rest", () => {
+    const [deno, bun] = [planned("deno"), planned("bun")];
+    assert.deepEqual([...deno, ...bun, ...LEFT_TO_REST].sort(), quick);
+    assert.ok(deno.length > 0 && bun.includes("tests/core/storage/libsql_conformance.test.ts"));
+  });
+
+  it("completes both runtimes with --rest", () => {
+    const underDeno = [...planned("deno"), ...planned("deno", "--rest")];
+    assert.deepEqual(underDeno.sort(), quick.filter((file) => !file.includes(".bun.")));
+    assert.deepEqual(planned("bun", "--rest").sort(), core);
+  });
+
   it("runs every suite whole before a release", () => {
-    const release = /--release\)(.+?);;/s.exec(readText(".ci/run"))![1]!;
+    const release = /^release_tasks=\((.+?)\)/ms.exec(readText(".ci/run"))![1]!;
     const tasks = SUITES.map((suite) => suite === "core" ? "test" : `test:${suite}`);
     assert.deepEqual(tasks.filter((task) => !release.includes(`"${task} --all"`)), []);
   });

@@ -2,7 +2,7 @@ import { env } from "node:process";
 import { describe } from "node:test";
 import { comparisons } from "./comparison.ts";
 
-// Plain `bun test` runs slow files too, and these cases take minutes.
+// Plain `bun test` and `--rest` run slow files too, and these cases take minutes.
 const skip = env.OWED_TEST_REPEATS === undefined && "runs with --all";
 
 describe("the same traffic with and without the option", { skip }, () => comparisons("the rest"));
