@@ -9,6 +9,7 @@ import { runtimePath } from "../support/processes.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const SUITE = "tests/core/outbox/virtual_time.test.ts";
+const LEAKS = `it("is alone", () => { if (globalThis.isTaken) throw new Error("leaked"); globalThis.isTaken = 1; });`;
 
 function runTests(...args: string[]): { status: number | null; stdout: string } {
   return spawnSync(runtimePath("deno"), ["task", "--quiet", "test", ...args], { cwd: root, encoding: "utf8" });
@@ -22,7 +23,7 @@ function projectWith(tests: Record<string, string>) {
     mkdirSync(dirname(path), { recursive: true });
     writeFileSync(path, `import { it } from "node:test";\n${source}`);
   }
-  for (const path of ["src", "tests/support", "package.json", "node_modules"]) {
+  for (const path of ["src", "tests/support", "bunfig.toml", "package.json", "node_modules"]) {
     symlinkSync(join(root, path), join(project.path, path));
   }
   const runner = ["run", "-A", `--config=${root}deno.json`, `${root}tests/support/runner.ts`];
@@ -46,14 +47,25 @@ describe("the test runner", () => {
   }
 
   it("with --rest, runs Bun's files in one process, and names the file that fails there", async () => {
-    const test =
-      `it("is alone", () => { if (globalThis.isTaken) throw new Error("leaked"); globalThis.isTaken = 1; });`;
-    await using project = projectWith({ "a/one": test, "b/one": test });
+    await using project = projectWith({ "a/one": LEAKS, "b/one": LEAKS });
     assert.match(project.run(), /\n2 passed, 0 failed\n$/);
     assert.match(
       project.run("--rest"),
       /\nFAILED bun tests\/core\/: tests\/core\/[ab]\/one\.test\.ts: is alone: leaked\n\n1 passed, 1 failed\n$/,
     );
+  });
+
+  it("with --plain, runs the slow files in the same process", async () => {
+    await using project = projectWith({ "a/one": LEAKS, "b/one.slow": LEAKS });
+    assert.match(
+      project.run("--plain"),
+      /\nFAILED bun test: tests\/core\/.+: is alone: leaked\n\n1 passed, 1 failed\n$/,
+    );
+  });
+
+  it("with --rest, fails a file that has no test", async () => {
+    await using project = projectWith({ "a/good": `it("passes", () => {});`, "a/empty": "" });
+    assert.match(project.run("--rest"), /a\/empty\.test\.ts: ran no test\n\n1 passed, 1 failed\n$/);
   });
 
   for (

@@ -8,6 +8,7 @@ import { isSlow, runtimesOf, type Suite, suiteOf } from "./selection.ts";
 export interface TestGroup {
   /** The only file, or the folder of several. */
   readonly name: string;
+  /** If empty, the runtime finds the files by its own configuration. */
   readonly files: readonly string[];
 }
 
@@ -32,6 +33,7 @@ export function planGroups(
   runtime: Runtime,
   options: RunnerOptions,
 ): TestGroup[] {
+  if (options.part === "plain") return runtime === "bun" ? [{ name: "test", files: [] }] : [];
   const files = found.filter((file) =>
     suiteOf(file) === suite && runtimesOf(file, suite, options.runtimes).includes(runtime)
   );

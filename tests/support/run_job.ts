@@ -80,10 +80,15 @@ export async function runJob(
     titles === undefined ||
     (runtime === "deno" ? new RegExp(titles).test(name.replaceAll(" > ", " ")) : !name.endsWith(files[0]!));
   for (const test of inState("failed")) {
-    failures.push(`${runtime === "bun" && files.length > 1 ? `${test.file}: ` : ""}${test.name}: ${test.error}`);
+    failures.push(`${runtime === "bun" && files.length !== 1 ? `${test.file}: ` : ""}${test.name}: ${test.error}`);
   }
   if (failures.length === 0 && code !== 0) failures.push(`ended with ${killedBy ?? `exit code ${code}`}`);
   if (failures.length === 0 && cases.length === 0 && titles === undefined) failures.push("ran no test");
+  // Only Bun's report says which file a test belongs to.
+  if (failures.length === 0 && runtime === "bun" && titles === undefined) {
+    const reported = new Set(cases.map(({ file }) => file));
+    failures.push(...files.filter((file) => !reported.has(file)).map((file) => `${file}: ran no test`));
+  }
   return {
     passed: inState("passed").filter(({ name }) => isSelected(name)).length,
     skipped: inState("skipped").length,

@@ -24,8 +24,9 @@ const options = readRunnerOptions(process.argv.slice(2));
 
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
-// Deno has no per-test timeout, so limit each process.
-const timeoutMinutes = 20 * (options.postgresVersions?.length ?? 1);
+// Deno has no per-test timeout, so limit each process. One that runs all of core gets longer.
+const timeoutMinutes = (options.part === "rest" || options.part === "plain" ? 40 : 20) *
+  (options.postgresVersions?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.
 if (!process.env.TMPDIR && freeBytes("/dev/shm") > 8 * 2 ** 30) process.env.TMPDIR = "/dev/shm";
@@ -80,7 +81,8 @@ async function prepareJobs(): Promise<TestJob[]> {
       if (groups.length === 0) continue;
       const all = await servers.for(suite, runtime);
       for (const { names, env } of all) {
-        console.log(`${suite} under ${runtime} on ${names}: ${groups.flatMap(({ files }) => files).length} test files`);
+        const count = groups.flatMap(({ files }) => files).length || "all";
+        console.log(`${suite} under ${runtime} on ${names}: ${count} test files`);
         const common = {
           runtime,
           bun,

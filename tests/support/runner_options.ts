@@ -9,10 +9,11 @@ const USAGE = `Usage: deno task test[:SUITE] [options] [part of a path ...]
 Without a path, runs the task's folder, except for its slow files. The suites are
 ${SUITES.join(", ")}.
 
-Plain "deno task test" runs most files of core once, under either Deno or Bun.
+By default, "deno task test" runs most files of core once, under either Deno or Bun.
 With a path, --filter or --slow, it runs each under both.
 
-  --rest                   what plain "deno task test" leaves out: the other runtime, and the longer files
+  --rest                   what the default run leaves out: the other runtime, and the longer files
+  --plain                  "bun test" without arguments: all of core in one process
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
   --bun-version 1.4.5      use this release of Bun, in place of the pinned one
@@ -29,8 +30,8 @@ export interface RunnerOptions {
   readonly runtimes: Runtime | "usual" | "all";
   readonly withSlow: boolean;
   readonly withRepeats: boolean;
-  /** The first part of core runs most files under one runtime. Undefined if the run is not divided. */
-  readonly part: "first" | "rest" | undefined;
+  /** The part of core to run: the default one, `--rest` or `--plain`. Undefined if other options select the files. */
+  readonly part: "first" | "rest" | "plain" | undefined;
   readonly bunVersion: string | undefined;
   readonly postgresVersions: readonly number[] | undefined;
   readonly mysqlVersions: readonly string[] | undefined;
@@ -64,6 +65,7 @@ function parse(args: string[]): RunnerOptions {
       slow: flag,
       all: flag,
       rest: flag,
+      plain: flag,
       verbose: flag,
       help: flag,
     },
@@ -78,7 +80,8 @@ function parse(args: string[]): RunnerOptions {
   if (runtimes.length > 1) throw new Error("Choose one of --deno, --bun and --node, or use --all");
   const withSlow = values.slow || values.all || paths.length > 0 || values.filter !== undefined;
   const isDivided = suite === "core" && !withSlow && runtimes.length === 0;
-  if (values.rest && !isDivided) throw new Error("Use --rest alone, as in: deno task test --rest");
+  const [part, another] = (["rest", "plain"] as const).filter((name) => values[name]);
+  if (part && (another || !isDivided)) throw new Error(`Use --${part} alone, as in: deno task test --${part}`);
   return {
     suites: values.suite === undefined && paths.length > 0 ? SUITES : [suite],
     paths,
@@ -86,7 +89,7 @@ function parse(args: string[]): RunnerOptions {
     runtimes: runtimes[0] ?? (values.all ? "all" : "usual"),
     withSlow,
     withRepeats: values.all,
-    part: isDivided ? (values.rest ? "rest" : "first") : undefined,
+    part: isDivided ? part ?? "first" : undefined,
     bunVersion: values["bun-version"],
     postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
     mysqlVersions: versionsOf("--mysql", values.mysql),

@@ -32,7 +32,7 @@ export class OpenBatches {
 
   /** Whether the attempt would join an open batch. */
   hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
-    return this.#open.size > 0 && !runsAlone(attempt) && this.#open.has(keyOf(attempt, group));
+    return this.#open.size > 0 && !needsOwnBatch(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -46,7 +46,7 @@ export class OpenBatches {
   join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
-    const isAlone = runsAlone(attempt);
+    const isAlone = needsOwnBatch(attempt);
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = this.#open.get(key)?.max ??
@@ -107,7 +107,7 @@ function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undef
 }
 
 /** A target's probe is likely to fail, and must not fail other targets' deliveries with it. */
-function runsAlone(attempt: Attempt): boolean {
+function needsOwnBatch(attempt: Attempt): boolean {
   return attempt.probesTarget || isLastRetry(attempt);
 }
 

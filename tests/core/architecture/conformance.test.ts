@@ -42,6 +42,11 @@ describe("test selection", () => {
     assert.ok(deno.length > 0 && bun.includes("tests/core/storage/libsql_conformance.test.ts"));
   });
 
+  it("has no top-level hook or exclusive test in core, which would affect the other files of its process", () => {
+    const affectsOthers = /^(before|after)(Each)?\(|\b(it|test|describe)\.only\(|\bonly:\strue/m;
+    assert.deepEqual(core.filter((file) => affectsOthers.test(readText(file))), []);
+  });
+
   it("completes both runtimes with --rest", () => {
     const underDeno = [...planned("deno"), ...planned("deno", "--rest")];
     assert.deepEqual(underDeno.sort(), quick.filter((file) => !file.includes(".bun.")));

@@ -144,7 +144,7 @@ export const breakerProbeCases: Cases = {
     assert.deepEqual(calls, [1, 2, 3, 4, 5, 20, 19]);
   },
 
-  "a target is probed within its global concurrency": async (given) => {
+  "a target's global concurrency does not block its probes": async (given) => {
     const { outbox, calls } = open(given, { ...BY_ADDRESS, perTarget: { globalConcurrency: 1 } });
     await given.fire(outbox, ...events(20));
     await deliverPending(outbox);
