@@ -40,9 +40,10 @@ export function planGroups(
   const quick = files.filter((file) => !isSlow(file));
   if (options.part === "first") return byFolder(quick.filter((file) => firstRuntimeOf(file) === runtime));
   if (options.part === "rest") {
-    // Plain `bun test` runs every file in one process. To find state that leaks there, this repeats Bun's first part.
-    if (runtime === "bun") return [{ name: "tests/core/", files: quick }, ...files.filter(isSlow).map(alone)];
-    return byFolder(quick.filter((file) => firstRuntimeOf(file) !== runtime));
+    const rest = quick.filter((file) => firstRuntimeOf(file) !== runtime);
+    // One process, as in plain `bun test`, finds state that leaks between folders.
+    if (runtime === "bun") return [{ name: "tests/core/", files: rest }, ...files.filter(isSlow).map(alone)];
+    return byFolder(rest);
   }
   const selected = options.withSlow ? files : quick;
   // The other suites change environment variables and drivers, so their files cannot share a process.

@@ -47,10 +47,10 @@ describe("test selection", () => {
     assert.deepEqual(core.filter((file) => affectsOthers.test(readText(file))), []);
   });
 
-  it("completes both runtimes with --rest", () => {
+  it("completes both runtimes with --rest, and repeats nothing", () => {
     const underDeno = [...planned("deno"), ...planned("deno", "--rest")];
     assert.deepEqual(underDeno.sort(), quick.filter((file) => !file.includes(".bun.")));
-    assert.deepEqual(planned("bun", "--rest").sort(), core);
+    assert.deepEqual([...planned("bun"), ...planned("bun", "--rest")].sort(), core);
   });
 
   it("runs every suite whole before a release", () => {

@@ -5,4 +5,4 @@ import { comparisons } from "./comparison.ts";
 // Plain `bun test` and `--rest` run slow files too, and these cases take minutes.
 const skip = env.OWED_TEST_REPEATS === undefined && "runs with --all";
 
-describe("the same traffic with and without the option", { skip }, () => comparisons("the rest"));
+describe("the same traffic with and without the option", () => comparisons("the rest", { skip }));

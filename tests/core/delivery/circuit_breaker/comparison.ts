@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { env } from "node:process";
-import { describe, it } from "node:test";
+import { describe, it, type TestOptions } from "node:test";
 import { Random } from "../../../proof/random.ts";
 import { type Message, PASS_SECONDS, type Scenario, type Setup, SHAPES, simulate, WORKERS } from "./simulation.ts";
 
@@ -81,7 +81,7 @@ async function compare(scenario: typeof SCENARIOS[string], worker: Setup["worker
 }
 
 /** Registers the combinations. The sample has each scenario in one kind of pass, and two in a relay, which is slow. */
-export function comparisons(part: "a sample" | "the rest"): void {
+export function comparisons(part: "a sample" | "the rest", options: TestOptions = {}): void {
   for (const [index, [name, scenario]] of Object.entries(SCENARIOS).entries()) {
     describe(`circuitBreaker, seed ${seed}: ${name}`, () => {
       for (const [w, worker] of WORKERS.entries()) {
@@ -89,7 +89,9 @@ export function comparisons(part: "a sample" | "the rest"): void {
           const hasWorker = worker === "a relay" ? /200 bad|returns early/.test(name) : w === 1 + index % 3;
           // The last shape combines two others, so the sample leaves it out.
           const isSampled = hasWorker && s === (index + w) % (SHAPES.length - 1);
-          if (isSampled === (part === "a sample")) it(`${worker}, ${shape}`, () => compare(scenario, worker, shape));
+          if (isSampled === (part === "a sample")) {
+            it(`${worker}, ${shape}`, options, () => compare(scenario, worker, shape));
+          }
         }
       }
     });
