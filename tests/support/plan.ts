@@ -41,9 +41,10 @@ export function planGroups(
   if (options.part === "first") return byFolder(quick.filter((file) => firstRuntimeOf(file) === runtime));
   if (options.part === "rest") {
     const rest = quick.filter((file) => firstRuntimeOf(file) !== runtime);
+    if (runtime !== "bun") return byFolder(rest);
     // One process, as in plain `bun test`, finds state that leaks between folders.
-    if (runtime === "bun") return [{ name: "tests/core/", files: rest }, ...files.filter(isSlow).map(alone)];
-    return byFolder(rest);
+    const together = rest.length > 0 ? [{ name: "tests/core/", files: rest }] : [];
+    return [...together, ...files.filter(isSlow).map(alone)];
   }
   const selected = options.withSlow ? files : quick;
   // The other suites change environment variables and drivers, so their files cannot share a process.

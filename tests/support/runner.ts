@@ -25,7 +25,7 @@ const options = readRunnerOptions(process.argv.slice(2));
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
 // Deno has no per-test timeout, so limit each process. One that runs all of core gets longer.
-const timeoutMinutes = (options.part === "rest" || options.part === "plain" ? 40 : 20) *
+const timeoutMinutes = (options.part === "plain" ? 40 : 20) *
   (options.postgresVersions?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.

@@ -13,7 +13,7 @@ By default, "deno task test" runs most files of core once, under either Deno or 
 With a path, --filter or --slow, it runs each under both.
 
   --rest                   what the default run leaves out: the other runtime, and the longer files
-  --plain                  "bun test" without arguments: all of core in one process
+  --plain                  "bun test" without arguments: all of core, with its slow files, in one process
   --filter TEXT            only the tests whose title contains this text
   --deno, --bun, --node    under this runtime, in place of the suite's usual ones
   --bun-version 1.4.5      use this release of Bun, in place of the pinned one

@@ -2,7 +2,7 @@
  * Decides where a test file runs, from its path alone.
  *
  * - The folder below `tests/` names its suite, and so the servers that it needs.
- * - `.slow.` in its name leaves it out of the tests for every change. It runs before a release, or when named.
+ * - `.slow.` in its name leaves it out by default. It runs before a release, when named, and in `core` with `--rest`.
  * - `.bun.` or `.node.` in its name restricts it to that runtime.
  * @module
  */
