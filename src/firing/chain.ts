@@ -71,13 +71,16 @@ export class ChainStep {
     const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
     // Only a receiver that repeats is part of the cycle. Others still get their events.
     if (repeats === 0) return;
-    if (isAtLimit) chain.cycle ??= describeCycle([name, ...callers.map((caller) => caller.#name)]);
+    if (isAtLimit && chain.cycle === undefined) {
+      const names = [name, ...callers.map((caller) => caller.#name)];
+      chain.cycle = describeCycle(names);
+      if (!core.settings.stopCycles) warnOfCycle(core, names);
+    }
     if (chain.cycle === undefined) return;
     if (core.settings.stopCycles) {
       this.refusal = new RangeError(`Cannot continue ${chain.cycle}`);
       this.#logRefusal(core, this.refusal);
     } else {
-      warnOfCycle(core, chain.cycle);
       // Later steps skip the callers counted so far, or a long chain would take quadratic time.
       this.#caller = callers.at(-1)!.#caller;
     }
@@ -127,10 +130,13 @@ export class ChainStep {
   }
 }
 
-function warnOfCycle(core: Core, cycle: string): void {
-  if (!isFirstTime(core, "cycle of receivers")) return;
+/** Warns once per cycle, given its steps' names from the last to the first. */
+function warnOfCycle(core: Core, names: readonly string[]): void {
+  // The same cycle may next reach the limit at another of its steps, so all of them are remembered.
+  const [isNewCycle] = names.map((name) => isFirstTime(core, `cycle through ${name}`));
+  if (!isNewCycle) return;
   log.warn("the process may run out of memory in {cycle}. To stop such cycles, use the setting stopCycles: true", {
-    cycle,
+    cycle: describeCycle(names),
   });
 }
 
