@@ -65,7 +65,7 @@ export class AttemptQueue implements WaitingRows {
     if (this.target) this.target.queued += change;
   }
 
-  /** Whether the first entry would start as the probe of a target that `circuitBreaker` has suspended. */
+  /** Whether the first entry would start as the probe of a suspended target, and its receiver has `circuitBreaker`. */
   get probesTarget(): boolean {
     const { hasTargets, receiver, targetBreaker } = this.state;
     if (!hasTargets || !receiver?.policy.circuitBreaker) return false;
