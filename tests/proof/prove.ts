@@ -144,9 +144,11 @@ async function main(): Promise<number> {
   const again = `deno task proof ${options.join(" ")}`;
   console.error(`Seed ${seed}; to reproduce: ${again}`);
   installTools();
-  // A rehearsal starts its own servers, because it stops them.
-  const sharesServer = parts.some(({ part, backend }) => backend !== "memory" && part !== "rehearsal");
-  await using servers = sharesServer ? await serversForProof(onMysql) : undefined;
+  // A rehearsal starts its own servers, side by side. Starting Postgres here keeps them from racing to install it.
+  const needsServer = parts.some(({ part, backend }) =>
+    part === "rehearsal" ? backend === "Postgres" : backend !== "memory"
+  );
+  await using servers = needsServer ? await serversForProof(onMysql) : undefined;
   let failed = 0;
   for (const part of parts) {
     const startedAt = performance.now();
