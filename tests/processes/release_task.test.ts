@@ -36,9 +36,13 @@ function checkout() {
   git("add", ".");
   commit();
 
-  function run({ args = ["--release"], fault = "" } = {}) {
+  function run({ args = ["--release"], fault = "", onGitHub = false } = {}) {
     write("tools/tasks.log", "");
-    const options = { cwd, env: { ...env, FAULT: fault }, encoding: "utf8" } as const;
+    const options = {
+      cwd,
+      env: { ...env, FAULT: fault, GITHUB_ACTIONS: onGitHub ? "true" : "" },
+      encoding: "utf8",
+    } as const;
     const { status, stdout } = spawnSync("bash", [".ci/run", ...args], options);
     const tasks = readFileSync(join(cwd, "tools/tasks.log"), "utf8").split("\n").slice(0, -1);
     return { status, stdout, tasks, total: stdout.trim().split("\n").at(-1) };
@@ -114,12 +118,20 @@ describe("the tasks of the workflow's matrix", () => {
   for (const [name, tier] of [["every change", []], ["a release", ["--release"]]] as const) {
     it(`for ${name} are those of the whole run, one in each job`, async () => {
       await using repository = checkout();
-      const listed = repository.run({ args: [...tier, "--list"] });
+      const run = (...args: string[]) => repository.run({ args, onGitHub: true });
+      const listed = run(...tier, "--list");
       assert.deepEqual([listed.status, listed.tasks], [0, []]);
-      const jobs = listed.stdout.trim().split("\n").map((task) => repository.run({ args: ["--only", task] }).tasks);
-      assert.deepEqual(jobs, repository.run({ args: [...tier] }).tasks.map((task) => [task]));
+      const jobs = listed.stdout.trim().split("\n").map((task) => run("--only", task).tasks);
+      assert.deepEqual(jobs, run(...tier).tasks.map((task) => [task]));
     });
   }
+
+  it("include plain bun test for every change, which other machines leave to a release", async () => {
+    await using repository = checkout();
+    const tiersWithPlain = (onGitHub: boolean) =>
+      [[], ["--release"]].filter((args) => repository.run({ args, onGitHub }).tasks.includes("test --plain"));
+    assert.deepEqual([tiersWithPlain(true), tiersWithPlain(false)], [[[]], [["--release"]]]);
+  });
 
   it("fail their job if they fail or are unknown", async () => {
     await using repository = checkout();

@@ -42,7 +42,7 @@ export function planGroups(
   if (options.part === "rest") {
     const rest = quick.filter((file) => firstRuntimeOf(file) !== runtime);
     if (runtime !== "bun") return byFolder(rest);
-    // One process, as in plain `bun test`, finds state that leaks between folders.
+    // Sharing one process finds state that leaks between folders.
     const together = rest.length > 0 ? [{ name: "tests/core/", files: rest }] : [];
     return [...together, ...files.filter(isSlow).map(alone)];
   }
