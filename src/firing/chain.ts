@@ -132,8 +132,9 @@ export class ChainStep {
 
 /** Warns once per cycle, given its steps' names from the last to the first. */
 function warnOfCycle(core: Core, names: readonly string[]): void {
-  // The same cycle may next reach the limit at another of its steps, so all of them are remembered.
-  const [isNewCycle] = names.map((name) => isFirstTime(core, `cycle through ${name}`));
+  // The same cycle may next reach the limit at another of its steps, so every step that repeats is remembered.
+  const repeated = names.filter((name, index) => names.lastIndexOf(name) > index);
+  const [isNewCycle] = repeated.map((name) => isFirstTime(core, `cycle through ${name}`));
   if (!isNewCycle) return;
   log.warn("the process may run out of memory in {cycle}. To stop such cycles, use the setting stopCycles: true", {
     cycle: describeCycle(names),

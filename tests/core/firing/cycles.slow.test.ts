@@ -65,13 +65,15 @@ describe("a cycle of receivers", () => {
     assert.deepEqual(logs.problems().map((line) => line.includes("stopCycles")), [true]);
   });
 
-  it("warns by default of a second, unrelated cycle", async () => {
+  it("warns by default of a second cycle, even in a receiver that led to the first", async () => {
     const logs = await recordLogs();
     await using outbox = open([
       receiver(Ping, "echo", ({ depth }, ctx) => depth < 1010 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
-      receiver(Pong, "answer", ({ depth }, ctx) => depth < 1010 && fire(ctx, Pong({ depth: depth + 1 })), onCommit),
+      receiver(Pong, "answer", ({ depth }, ctx) => {
+        return depth < 1010 && fire(ctx, depth === 0 ? ping : Pong({ depth: depth + 1 }));
+      }, onCommit),
     ]);
-    await fire(outbox, ping);
+    await fire(outbox, Pong({ depth: 0 }));
     await fire(outbox, Pong({ depth: 1 }));
     assert.deepEqual(logs.problems().map((line) => /receiver "(\w+)"/.exec(line)?.[1]), ["echo", "answer"]);
   });
