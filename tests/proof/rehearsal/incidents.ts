@@ -248,7 +248,9 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     reruns: upTo(Infinity, isStale),
     cause: { log: /prepared before its table changed/, check: /^W014/ },
     findings: ["W014"],
-    async play({ world, place, endure }) {
+    async play({ production, world, place, endure }) {
+      // An older process may have logged the warning during "added column", and would not repeat it so soon.
+      await production.deploy();
       world.hasBug = true;
       await place(1, { isStale: true });
       await endure(5);
