@@ -92,10 +92,11 @@ export class ChainStep {
    */
   #logRefusal(core: Core, { message }: RangeError): void {
     if (!isFirstTime(core, `cycle stopped at ${this.#name}`)) return;
-    const properties = { step: this.#name, reason: message };
-    if (this.#isEager) log.warn("eager deliveries were left to the relay ({step}). {reason}", properties);
-    else if (this.#transaction) log.warn("an inline receiver was stopped ({step}). {reason}", properties);
-    else log.error("an on-commit receiver was skipped ({step}). {reason}", properties);
+    // The console log tells problems apart by `what`, and would omit a second one as a repeat.
+    const properties = { what: this.#name, reason: message };
+    if (this.#isEager) log.warn("eager deliveries were left to the relay ({what}). {reason}", properties);
+    else if (this.#transaction) log.warn("an inline receiver was stopped ({what}). {reason}", properties);
+    else log.error("an on-commit receiver was skipped ({what}). {reason}", properties);
   }
 
   /** Runs the step's work. The receivers that it causes become the next steps. */
@@ -136,8 +137,8 @@ function warnOfCycle(core: Core, names: readonly string[]): void {
   const repeated = names.filter((name, index) => names.lastIndexOf(name) > index);
   const [isNewCycle] = repeated.map((name) => isFirstTime(core, `cycle through ${name}`));
   if (!isNewCycle) return;
-  log.warn("the process may run out of memory in {cycle}. To stop such cycles, use the setting stopCycles: true", {
-    cycle: describeCycle(names),
+  log.warn("the process may run out of memory in {what}. To stop such cycles, use the setting stopCycles: true", {
+    what: describeCycle(names),
   });
 }
 

@@ -42,6 +42,11 @@ it("prints until the configuration covers the library, and counts repeats", asyn
   ]);
 });
 
+it("does not take a second cycle of receivers for a repeat of the first", async () => {
+  const named = (await printed("cycles")).map((line) => /^owed (\w+): .*?event "(\w+)"/.exec(line)?.slice(1).join(" "));
+  assert.deepEqual(named, ["warning first", "warning second", "error first", "error second"]);
+});
+
 it("follows OWED_LOG, and is quiet in tests", async () => {
   const cases: [scenario: string, env: Record<string, string>, lines: string[]][] = [
     ["levels", { OWED_LOG: "off" }, []],

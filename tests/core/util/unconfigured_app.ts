@@ -48,6 +48,25 @@ const scenarios: Record<string, () => unknown> = {
       log.warn(name);
     }
   },
+  async cycles() {
+    const { event, fire, receiver } = await import("../../../mod.ts");
+    const { onCommit, open } = await import("../firing/cycles.ts");
+    for (const stopCycles of [false, true]) {
+      const events = ["first", "second"].map((name) => event<{ depth: number }>(name));
+      await using outbox = open(
+        events.map((Step) =>
+          receiver(
+            Step,
+            `${Step.name}.echo`,
+            ({ depth }, ctx) => depth < 1010 && fire(ctx, Step({ depth: depth + 1 })),
+            onCommit,
+          )
+        ),
+        { stopCycles },
+      );
+      for (const Step of events) await fire(outbox, Step({ depth: 1 }));
+    }
+  },
   async failures() {
     const { createOutbox, event, fire, receiver, runRelay } = await import("../../../mod.ts");
     const { inVirtualTime } = await import("../../support/virtual_time.ts");
