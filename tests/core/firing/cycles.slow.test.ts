@@ -10,8 +10,7 @@ import {
   receiver,
 } from "../../../mod.ts";
 import { upTo } from "../../suite/outbox/given.ts";
-import { recordLogs } from "../../suite/outbox/logs.ts";
-import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, stopCycles } from "./cycles.ts";
+import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, recordLogsOf, stopCycles } from "./cycles.ts";
 
 async function owed({ storage }: Outbox): Promise<number> {
   return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
@@ -30,61 +29,61 @@ describe("a cycle of receivers", () => {
   }
 
   it("skips only the on-commit receiver that repeats, and keeps durable work", async () => {
-    const logs = await recordLogs();
     let seen = 0;
     await using outbox: Outbox = open([
       receiver(Ping, "echo", () => outbox.transaction((tx) => fireAll(tx, [ping, ping])), onCommit),
       receiver(Ping, "watch", () => void seen++, onCommit),
       receiver(Ping, "durable", () => {}),
     ], stopCycles);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     assert.deepEqual([seen, await owed(outbox)], [2001, 2001]);
     assert.deepEqual(logs.lines("error", "firing").map((line) => CYCLE.test(line)), [true]);
   });
 
   it("finishes a deep tree of concurrent inline calls by default, with one warning", async () => {
-    const logs = await recordLogs();
     let leaves = 0;
     await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
       if (depth === 14) return void leaves++;
       await Promise.all(upTo(2).map(() => fire(ctx, Ping({ depth: depth + 1 }))));
     }, { mode: "inline" })]);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, Ping({ depth: 0 }));
     assert.equal(leaves, 2 ** 14);
     assert.deepEqual(logs.problems().map((line) => CYCLE.test(line)), [true]);
   });
 
   it("warns once by default, wherever the cycle begins", async () => {
-    const logs = await recordLogs();
     await using outbox = open([
       receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), onCommit),
       receiver(Pong, "answer", ({ depth }, ctx) => depth < 510 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
     ]);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     await fire(outbox, Pong({ depth: 1 }));
     assert.deepEqual(logs.problems().map((line) => line.includes("stopCycles")), [true]);
   });
 
   it("warns by default of a second cycle, even in a receiver that led to the first", async () => {
-    const logs = await recordLogs();
     await using outbox = open([
       receiver(Ping, "echo", ({ depth }, ctx) => depth < 1010 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
       receiver(Pong, "answer", ({ depth }, ctx) => {
         return depth < 1010 && fire(ctx, depth === 0 ? ping : Pong({ depth: depth + 1 }));
       }, onCommit),
     ]);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, Pong({ depth: 0 }));
     await fire(outbox, Pong({ depth: 1 }));
     assert.deepEqual(logs.problems().map((line) => /receiver "(\w+)"/.exec(line)?.[1]), ["echo", "answer"]);
   });
 
   it("logs each skipped receiver once, whichever path leads to it", async () => {
-    const logs = await recordLogs();
     let next = Ping;
     await using outbox = open([
       receiver(Ping, "echo", (payload, ctx) => fire(ctx, next(payload)), onCommit),
       receiver(Pong, "answer", (_, ctx) => fire(ctx, ping), onCommit),
     ], stopCycles);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     next = Pong;
     await fire(outbox, ping);
@@ -94,11 +93,11 @@ describe("a cycle of receivers", () => {
   });
 
   it("leaves an eager delivery owed, from which the chain goes on", async () => {
-    const logs = await recordLogs();
     let reached = 0;
     await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
       if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
     }, { eager: true })], stopCycles);
+    const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     assert.deepEqual([reached, await owed(outbox)], [1000, 1]);
     assert.match(logs.lines("warning", "firing").join(), CYCLE);
@@ -132,7 +131,6 @@ describe("a cycle of receivers", () => {
   for (const eager of [false, true]) {
     for (const mode of ["inline", "on-commit", "durable"] as const) {
       it(`is named but drained to its end, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
-        const logs = await recordLogs();
         let reached = 0;
         await using outbox = open([
           receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), { eager }),
@@ -140,6 +138,7 @@ describe("a cycle of receivers", () => {
             if ((reached = depth) < 1010) await fire(ctx, Ping({ depth: depth + 1 }));
           }, { mode }),
         ], stopCycles);
+        const logs = await recordLogsOf(outbox);
         await fire(outbox, ping);
         await drainOutbox(outbox);
         assert.match(logs.problems().join(), /cycle of receivers .*receiver "(echo|answer)"/);

@@ -1,17 +1,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { consumer, fire, fireAll, handle, receiveMessage, receiver } from "../../../mod.ts";
-import { recordLogs } from "../../suite/outbox/logs.ts";
-import { assertRollsBack, CYCLE, open, Ping, ping, stopCycles } from "./cycles.ts";
+import { assertRollsBack, CYCLE, open, Ping, ping, recordLogsOf, stopCycles } from "./cycles.ts";
 
 describe("by default, a long chain runs to its end with one warning", () => {
   for (const mode of ["inline", "on-commit", "eager"] as const) {
     it(`if its receiver is ${mode}`, async () => {
-      const logs = await recordLogs();
       let reached = 0;
       await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
         if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
       }, mode === "eager" ? { eager: true } : { mode })]);
+      const logs = await recordLogsOf(outbox);
       await fire(outbox, ping);
       assert.equal(reached, 1100);
       const [warning, ...others] = logs.problems();
@@ -30,8 +29,8 @@ describe("with stopCycles, a cycle rolls back if an inline receiver", () => {
 
 describe("with stopCycles, the log", () => {
   it("names an inline cycle that fails a consumer's handler, once", async () => {
-    const logs = await recordLogs();
     await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping), { mode: "inline" })], stopCycles);
+    const logs = await recordLogsOf(outbox);
     const pings = consumer("pings", { outbox, handlers: { ping: handle(Ping, (_, ctx) => fire(ctx, ping)) } });
     for (const id of [crypto.randomUUID(), crypto.randomUUID()]) {
       const body = new TextEncoder().encode(JSON.stringify({ event_id: id, version: 1, payload: { depth: 1 } }));

@@ -11,6 +11,7 @@ import {
   receiver,
 } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
+import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
 
 export const Ping = event<{ depth: number }>("ping");
 export const Pong = event<{ depth: number }>("pong");
@@ -23,6 +24,12 @@ export const stopCycles = { stopCycles: true };
 export function open(receivers: Receiver[], settings: CreateOutboxOptions["settings"] = {}): Outbox {
   const storage = libsqlStorage(createClient({ url: ":memory:" }));
   return createOutbox({ storage, receivers, settings: { warnOutsideTransaction: false, ...settings } });
+}
+
+/** Migrates first: a long chain's test can leave the process stalled for a second, and a migration then warns. */
+export async function recordLogsOf({ storage }: Outbox): Promise<Logs> {
+  await storage.migrate();
+  return await recordLogs();
 }
 
 /** Checks that, with `stopCycles`, an inline receiver's cycle is named and commits nothing. */

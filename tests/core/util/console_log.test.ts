@@ -43,7 +43,8 @@ it("prints until the configuration covers the library, and counts repeats", asyn
 });
 
 it("does not take a second cycle of receivers for a repeat of the first", async () => {
-  const named = (await printed("cycles")).map((line) => /^owed (\w+): .*?event "(\w+)"/.exec(line)?.slice(1).join(" "));
+  const lines = (await printed("cycles")).filter((line) => line.includes("cycle of receivers"));
+  const named = lines.map((line) => /^owed (\w+): .*?event "(\w+)"/.exec(line)?.slice(1).join(" "));
   assert.deepEqual(named, ["warning first", "warning second", "error first", "error second"]);
 });
 
