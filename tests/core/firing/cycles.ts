@@ -26,9 +26,12 @@ export function open(receivers: Receiver[], settings: CreateOutboxOptions["setti
   return createOutbox({ storage, receivers, settings: { warnOutsideTransaction: false, ...settings } });
 }
 
-/** Migrates first: a long chain's test can leave the process stalled for a second, and a migration then warns. */
+/**
+ * Records logs once the in-memory database has migrated itself, which it does on first use. A long chain's test can
+ * leave the process stalled for a second, and a migration then warns.
+ */
 export async function recordLogsOf({ storage }: Outbox): Promise<Logs> {
-  await storage.migrate();
+  await storage.pendingMigrations();
   return await recordLogs();
 }
 
