@@ -34,8 +34,8 @@ export class DrainedChains {
       chain.lastStepAt = now;
       chain.steps.push(stepName(name, receiverKey));
       if (chain.steps.length > MAX_CHAIN_DEPTH && isFirstTime(this.#core, "drainOutbox in a cycle")) {
-        log.warn("drainOutbox may never return, because it is still in {cycle}", {
-          cycle: describeCycle(chain.steps.toReversed()),
+        log.warn("drainOutbox may never return, because it is still in {what}", {
+          what: describeCycle(chain.steps.toReversed()),
         });
       }
     }

@@ -1,17 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { type StartOptions, startProcess, thisRuntime } from "../../support/processes.ts";
-
-/** Runs a scenario of `unconfigured_app.ts`, and returns what it wrote to stderr. */
-async function printed(scenario: string, { env, ...options }: StartOptions = {}): Promise<readonly string[]> {
-  await using app = startProcess(new URL("unconfigured_app.ts", import.meta.url), {
-    args: [scenario],
-    env: { NODE_ENV: "production", OWED_LOG: "", ...env },
-    ...options,
-  });
-  assert.equal((await app.exited).code, 0, app.stderr.join("\n"));
-  return app.stderr;
-}
+import { thisRuntime } from "../../support/processes.ts";
+import { printed } from "./printed.ts";
 
 it("prints each kind of failure once, with the next step and without the error's message", async () => {
   const lines = await printed("failures");
@@ -40,12 +30,6 @@ it("prints until the configuration covers the library, and counts repeats", asyn
     "owed warning: another category",
     "owed warning: a subcategory",
   ]);
-});
-
-it("does not take a second cycle of receivers for a repeat of the first", async () => {
-  const lines = (await printed("cycles")).filter((line) => line.includes("cycle of receivers"));
-  const named = lines.map((line) => /^owed (\w+): .*?event "(\w+)"/.exec(line)?.slice(1).join(" "));
-  assert.deepEqual(named, ["warning first", "warning second", "error first", "error second"]);
 });
 
 it("follows OWED_LOG, and is quiet in tests", async () => {

@@ -67,6 +67,18 @@ const scenarios: Record<string, () => unknown> = {
       for (const Step of events) await fire(outbox, Step({ depth: 1 }));
     }
   },
+  async drains() {
+    const { drainOutbox, event, fire, receiver } = await import("../../../mod.ts");
+    const { open } = await import("../firing/cycles.ts");
+    for (const name of ["first", "second"]) {
+      const Step = event<{ depth: number }>(name);
+      await using outbox = open([
+        receiver(Step, "echo", ({ depth }, ctx) => depth < 1010 && fire(ctx, Step({ depth: depth + 1 }))),
+      ]);
+      await fire(outbox, Step({ depth: 1 }));
+      await drainOutbox(outbox);
+    }
+  },
   async failures() {
     const { createOutbox, event, fire, receiver, runRelay } = await import("../../../mod.ts");
     const { inVirtualTime } = await import("../../support/virtual_time.ts");
