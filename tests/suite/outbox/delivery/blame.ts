@@ -1,6 +1,7 @@
 /** Failures of the database that must not count against a delivery. */
 import assert from "node:assert/strict";
 import { deliverPending, drainOutbox, PermanentFailure, type Storage } from "../../../../mod.ts";
+import { RENEWAL_HEAD_START_MS, TAKEOVER_DELAY_MS } from "../../../../src/storage/shared/deadline.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import type { Cases, Given } from "../given.ts";
@@ -115,8 +116,10 @@ export const blameCases: Cases = {
     const unlocked = Promise.withResolvers<void>();
     // The lock ends while the other relay's request is first in line.
     const waitForLock = () => Promise.race([unlocked.promise, takeTime(30_000).then(lockTimeout)]);
+    // The renewal arrives after a takeover's own delay, so only the head start protects it.
+    const renewalMs = (TAKEOVER_DELAY_MS + RENEWAL_HEAD_START_MS) / 2;
     const renew: Storage["renew"] = (...args) =>
-      unlocked.promise.then(() => takeTime(200)).then(() => given.storage.renew(...args));
+      unlocked.promise.then(() => takeTime(renewalMs)).then(() => given.storage.renew(...args));
     const other = given.changed({
       claim: (...args) => waitForLock().then(() => given.storage.claim(...args)),
       settle: (...args) => waitForLock().then(() => given.storage.settle(...args)),
