@@ -119,7 +119,12 @@ describe("an outbox beside a healthy one raises an alert with its name when", ()
 
   itAlerts("its deliveries are orphaned", ["OwedOrphaned"], async (given) => {
     await given.serveEu();
-    await place(given.open("eu", [receiver(Placed, "mail", () => {})]));
+    await place(given.open("eu", [stock, receiver(Placed, "mail", () => {})]));
+  });
+
+  itAlerts("a process fires without listing one of its receivers", ["OwedEventsMissed"], async (given) => {
+    await given.serveEu([stock, receiver(Placed, "mail", () => {})]);
+    await place(given.open("eu", [stock]));
   });
 
   itAlerts("no process reports it any more", ["OwedOutboxGone"], async (given) => {
