@@ -213,6 +213,22 @@ export const partnerOutageCases: Cases = each(aboutTime, {
     assert.match((await checkOutbox(outbox)).map(({ what }) => what).join("\n"), /"crm".*circuit breaker open/);
   },
 
+  "a quiet receiver's circuit opens in each of several outages": async (given) => {
+    const partner = new Partner();
+    const outbox = given.outbox([partner.receiver()], { settings: { wake: "poll" } });
+    await using _ = await given.relay(outbox);
+    for (const outage of upTo(3)) {
+      partner.isDown = true;
+      await given.fire(outbox, ...events(2));
+      await takeTime(MINUTE);
+      const findings = (await checkOutbox(outbox)).map(({ what }) => what).join("\n");
+      assert.match(findings, /circuit breaker open/, `outage ${outage}`);
+      partner.isDown = false;
+      await takeTime(MINUTE);
+      assert.equal(partner.accepted.length, 2 * outage);
+    }
+  },
+
   "giveUpAfter ends the wait": async (given) => {
     const outbox = given.outbox([new Partner().receiver({ giveUpAfter: { minutes: 1 } })]);
     await given.fire(outbox, Synced({ n: 100 }));
