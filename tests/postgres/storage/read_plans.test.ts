@@ -101,6 +101,13 @@ for (const { version, url } of postgresUrls()) {
         assert.ok(joined >= KEYS && joined <= 2 * KEYS, `${joined} rows joined`);
       });
 
+      it(`a circuit breaker reads only the newest deliveries; statistics ${statistics}`, async () => {
+        const destination = { receiverKey: "r1", target: "" };
+        const reads = await explained((storage) => storage.destinations.newestOutcomes(destination, 100));
+        const total = [...reads.values()].reduce((sum, rows) => sum + rows);
+        assert.ok(total <= 25_000, [...reads].join(" "));
+      });
+
       it(`check reads only owed rows and their events; statistics ${statistics}`, async () => {
         const sent = await allSentToPostgres(place.url, place.schema, ({ operations }) => operations.inspect());
         const [owing, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
