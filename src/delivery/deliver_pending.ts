@@ -6,7 +6,7 @@ import type { Core, Outbox } from "../core.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesOrphans } from "./lanes.ts";
 import { DeliveryPipeline, type DeliveryPipelineOptions } from "./pipeline.ts";
-import { CircuitBreaker } from "./admission/circuit_breaker.ts";
+import { CircuitBreaker } from "./breaker/suspensions.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";

@@ -18,7 +18,7 @@ import { Limiter } from "./limits/limiter.ts";
 import { localSlotsOf } from "./limits/local_slots.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
-import { Suspensions } from "./scheduler/suspensions.ts";
+import { Suspensions } from "./breaker/circuit_breaker.ts";
 import { deliveryStateOf } from "./state.ts";
 import { RequestWatch } from "../storage/shared/own_requests.ts";
 import { realSleep } from "../util/clock.ts";

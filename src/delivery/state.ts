@@ -1,10 +1,10 @@
 import type { Core } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { Rotation } from "./admission/receiver_state.ts";
-import { RecentDeliveries } from "./admission/recent_deliveries.ts";
+import { RecentDeliveries } from "./breaker/recent_deliveries.ts";
 import { KeyCursor } from "./fetcher/key_cursor.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
-import { AmbiguousFailures } from "./scheduler/ambiguous_failures.ts";
+import { AmbiguousFailures } from "./breaker/ambiguous_failures.ts";
 import { DurationEstimator } from "./scheduler/duration_estimator.ts";
 import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
 import { WriteProbe } from "./attempt/write_probe.ts";

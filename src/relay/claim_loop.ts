@@ -7,7 +7,7 @@ import { receiversOf } from "../delivery/lanes.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../delivery/admission/admission.ts";
 import { isOrderedWithoutHandOver, isSaturated, planClaims, type PlannedClaim } from "../delivery/admission/policy.ts";
-import { CircuitBreaker } from "../delivery/admission/circuit_breaker.ts";
+import { CircuitBreaker } from "../delivery/breaker/suspensions.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";

@@ -16,7 +16,7 @@ export interface TestGroup {
 export const LEFT_TO_REST: readonly string[] = [
   "tests/core/compatibility/types.test.ts",
   "tests/core/consuming/bun_sqlite.bun.test.ts",
-  "tests/core/delivery/circuit_breaker/comparison.test.ts",
+  "tests/core/delivery/breaker/comparison.test.ts",
   "tests/core/firing/cycles.test.ts",
   "tests/core/outbox/bun_sqlite.bun.test.ts",
   "tests/core/relay/idle_work.test.ts",

@@ -1,6 +1,6 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import type { CircuitBreaker, Probe } from "./circuit_breaker.ts";
-import { CallWindows } from "./call_windows.ts";
+import type { CircuitBreaker, Probe } from "../breaker/suspensions.ts";
+import { CallWindows } from "../breaker/outage_detector.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
 import { SuspectTurns } from "./suspect_turns.ts";

@@ -1,5 +1,5 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import { type CircuitBreaker, circuitOf } from "./circuit_breaker.ts";
+import { type CircuitBreaker, circuitOf } from "../breaker/suspensions.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 

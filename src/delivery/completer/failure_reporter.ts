@@ -7,7 +7,7 @@ import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { isFirstTime } from "../../util/once.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
-import { isFirstTry } from "../admission/call_windows.ts";
+import { isFirstTry } from "../breaker/destination.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { errorClass, withCause } from "../../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";

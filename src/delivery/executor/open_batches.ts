@@ -1,6 +1,6 @@
 import { Batch } from "./batch.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
-import { isFirstTry } from "../admission/call_windows.ts";
+import { isFirstTry } from "../breaker/destination.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";

@@ -8,11 +8,11 @@ import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
 import { kindOf, type PlannedClaim } from "../admission/policy.ts";
-import type { RecentDeliveries } from "../admission/recent_deliveries.ts";
+import type { RecentDeliveries } from "../breaker/recent_deliveries.ts";
 import { type Attempt, leaseOf } from "../attempt/attempt.ts";
 import { type Allowance, SLOT_POLL_MS } from "../limits/limiter.ts";
 import { reachedLimits } from "../limits/reached_limits.ts";
-import { BreakerClaims } from "./breaker_claims.ts";
+import { BreakerClaims } from "../breaker/breaker_claims.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
 import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";

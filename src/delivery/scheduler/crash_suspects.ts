@@ -4,7 +4,7 @@ import type { ClaimedDelivery } from "../../storage/records.ts";
 import { byClaimOrder } from "../../storage/shared/claimed.ts";
 import { logger } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
-import { destinationOf } from "../admission/call_windows.ts";
+import { destinationOf } from "../breaker/destination.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
 const log = logger(["delivery"]);

@@ -1,4 +1,4 @@
-import { CIRCUIT_OPEN } from "../../delivery/scheduler/suspensions.ts";
+import { CIRCUIT_OPEN } from "../../delivery/breaker/circuit_breaker.ts";
 import type { Core } from "../../core.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
 import { isGlobal } from "../../declaration/receiver_limits.ts";

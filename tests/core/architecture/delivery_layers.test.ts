@@ -7,9 +7,25 @@ const ROOT = "src/delivery/";
 const TOP_LEVEL = ".";
 
 /** Lowest first. A file may import only from its own layer and from earlier ones. */
-const LAYERS = ["pauses", "admission", "attempt", "limits", "fetcher", "executor", "completer", "scheduler", TOP_LEVEL];
+const LAYERS = [
+  "pauses",
+  "breaker",
+  "admission",
+  "attempt",
+  "breaker control",
+  "limits",
+  "fetcher",
+  "executor",
+  "completer",
+  "scheduler",
+  TOP_LEVEL,
+];
+
+/** The policy reads the breaker's state. These files update it from attempts and claims, so they come after both. */
+const BREAKER_CONTROL = [`${ROOT}breaker/circuit_breaker.ts`, `${ROOT}breaker/breaker_claims.ts`];
 
 function layerOf(path: string): string {
+  if (BREAKER_CONTROL.includes(path)) return "breaker control";
   const parts = path.slice(ROOT.length).split("/");
   return parts.length === 1 ? TOP_LEVEL : parts[0]!;
 }

@@ -5,7 +5,7 @@ import { event } from "../../../src/declaration/event.ts";
 import { receiver } from "../../../src/declaration/receiver.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import { lanesOf, receiversOf, requireLane } from "../../../src/delivery/lanes.ts";
-import { CircuitBreaker } from "../../../src/delivery/admission/circuit_breaker.ts";
+import { CircuitBreaker } from "../../../src/delivery/breaker/suspensions.ts";
 import type { ClaimRequest } from "../../../src/storage/storage.ts";
 import { claimed, coreOf } from "./given.ts";
 import { DeliveryPipeline } from "../../../src/delivery/pipeline.ts";

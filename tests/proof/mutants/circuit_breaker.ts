@@ -1,15 +1,15 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const CASES = "tests/core/outbox/virtual_time.test.ts";
-const COMPARISON = "tests/core/delivery/circuit_breaker/comparison.test.ts";
+const COMPARISON = "tests/core/delivery/breaker/comparison.test.ts";
 
 /** The rules that keep `circuitBreaker` from making things worse. */
 export const circuitBreakerMutants: readonly Mutant[] = [
-  ...mutantsOf("src/delivery/admission/call_windows.ts", CASES, [
+  ...mutantsOf("src/delivery/breaker/outage_detector.ts", CASES, [
     ["a breaker weighs earlier failures", "EARLIER_FAILURE = 3", "EARLIER_FAILURE = 0", "with its uncommitted"],
     ["a breaker also probes the oldest", "PROBE_INTERVAL = 3", "PROBE_INTERVAL = Infinity", "in case the newest are"],
   ]),
-  ...mutantsOf("src/delivery/fetcher/breaker_claims.ts", CASES, [
+  ...mutantsOf("src/delivery/breaker/breaker_claims.ts", CASES, [
     ["a breaker probes the newest", "forProbes.size === 0", "true", "newest due deliveries"],
     ["a new breaker reads stored failures", "await this.#loadStoredFailures(rows);", "", "spares last attempts"],
   ]),

@@ -60,7 +60,7 @@ export const progressMutants: readonly Mutant[] = [
       "constant eager",
     ],
   ]),
-  ...mutantsOf("src/delivery/admission/circuit_breaker.ts", TEST, [
+  ...mutantsOf("src/delivery/breaker/suspensions.ts", TEST, [
     [
       "only the receiver that deferred is probed",
       "requestedBy.size === 0 ||",

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { event, receiver, type ReceiverOptions } from "../../../../mod.ts";
 import { Admission, type AdmissionOptions } from "../../../../src/delivery/admission/admission.ts";
-import { CircuitBreaker } from "../../../../src/delivery/admission/circuit_breaker.ts";
+import { CircuitBreaker } from "../../../../src/delivery/breaker/suspensions.ts";
 import { hasSlotFor, holdOf, nextToStart, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
 import { Rotation } from "../../../../src/delivery/admission/receiver_state.ts";
-import { MAX_TARGETS, type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
+import { type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
+import { MAX_TARGETS } from "../../../../src/delivery/breaker/destination.ts";
 
 const Happened = event<object>("admission.happened");
 const fansOut = { targets: () => [] };

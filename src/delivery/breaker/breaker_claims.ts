@@ -1,14 +1,20 @@
 import type { Core } from "../../core.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { StorageTransaction } from "../../storage/transaction.ts";
+import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
-import { type RecentDeliveries, WINDOW } from "../admission/recent_deliveries.ts";
-import type { TargetClaimsDependencies } from "./target_claims.ts";
+import type { Admission } from "../admission/admission.ts";
+import { destinationOf, isFirstTry } from "./destination.ts";
+import { type RecentDeliveries, WINDOW } from "./recent_deliveries.ts";
 
 const log = logger(["delivery"]);
 
-interface Options extends TargetClaimsDependencies {
+interface Options {
+  readonly admission: Admission;
   readonly recentDeliveries: RecentDeliveries;
+  readonly within: StorageTransaction | undefined;
+  /** The time that decides what is due. */
+  now(): Instant | undefined;
   claimById(receiverKey: string, id: string): Promise<ClaimedDelivery[]>;
   release(rows: readonly ClaimedDelivery[]): Promise<void>;
 }

@@ -2,8 +2,8 @@ import type { Core } from "../../core.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
-import type { CircuitBreaker } from "../admission/circuit_breaker.ts";
-import { MAX_TARGETS } from "../admission/target_shares.ts";
+import type { CircuitBreaker } from "./suspensions.ts";
+import { MAX_TARGETS } from "./destination.ts";
 
 const log = logger(["delivery"]);
 

@@ -1,7 +1,7 @@
 import type { Evidence } from "../../retry/decide_settlement.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
-import { destinationOf, isFirstTry } from "../admission/call_windows.ts";
+import { destinationOf, isFirstTry } from "./destination.ts";
 
 /** How many deliveries, and how many destinations, are remembered. A forgotten delivery starts again as untried. */
 const MAX_ENTRIES = 100_000;

@@ -1,8 +1,7 @@
 import type { StoredOutcome } from "../../storage/destinations.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
-import { destinationOf, isFirstTry } from "./call_windows.ts";
-import { MAX_TARGETS } from "./target_shares.ts";
+import { destinationOf, isFirstTry, MAX_TARGETS } from "./destination.ts";
 
 /** How many of the newest deliveries count. With few, a chance run of early returns would look like a recovery. */
 export const WINDOW = 100;

@@ -1,7 +1,7 @@
 import type { Receiver } from "../../declaration/receiver.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { blameFor, type FailureCause } from "../../util/failure_policy.ts";
-import { MAX_TARGETS } from "./target_shares.ts";
+import { MAX_TARGETS } from "./destination.ts";
 
 const MIN_OUTAGE_WAIT_MS = 1_000;
 const MAX_OUTAGE_WAIT_MS = 30_000;

@@ -1,6 +1,6 @@
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
-import { MAX_TARGETS } from "./target_shares.ts";
+import { destinationOf, MAX_TARGETS } from "./destination.ts";
 
 const WINDOW = 200;
 /** Fewer failed calls in a row are more likely bad events, which must hold nothing up. */
@@ -123,14 +123,4 @@ function append(calls: boolean[], hasFailed: boolean): void {
 
 function failuresInARow({ calls }: Window): number {
   return calls.length - 1 - calls.lastIndexOf(false);
-}
-
-/** Whether the delivery has never been retried or deferred, by any process: either moves `availableAt`. */
-export function isFirstTry({ availableAt, owedSince, dueAt }: ClaimedDelivery): boolean {
-  return availableAt <= owedSince || (dueAt !== null && availableAt <= dueAt);
-}
-
-/** Identifies the delivery's receiver and target. */
-export function destinationOf({ receiverKey, target }: ClaimedDelivery): string {
-  return `${receiverKey}\0${target}`;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { CircuitBreaker } from "../../../../src/delivery/admission/circuit_breaker.ts";
+import { CircuitBreaker } from "../../../../src/delivery/breaker/suspensions.ts";
 
 /** A breaker with its clock at 1000 ms. */
 function given() {
