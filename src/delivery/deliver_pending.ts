@@ -6,7 +6,7 @@ import type { Core, Outbox } from "../core.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesOrphans } from "./lanes.ts";
 import { DeliveryPipeline, type DeliveryPipelineOptions } from "./pipeline.ts";
-import { CircuitBreaker } from "./breaker/suspensions.ts";
+import { Suspensions } from "./breaker/suspensions.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
@@ -119,7 +119,7 @@ async function searchForMissedEvents(core: Core, counts: DeliveryCounts, stop: A
 /** Validated options of {@linkcode deliverDue}. */
 export interface DueRequest extends DeliveryPipelineOptions {
   readonly limit: number;
-  /** Stops after one claim; but see `replaceReleasedRows`. */
+  /** Stops after one claim; but see `claimAfterCircuitOpened`. */
   readonly once: boolean;
   /** How long a row may wait for a process that can run it. */
   readonly orphanAfterMs: number;
@@ -145,7 +145,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     // A single claim must take as many rows as the caller asked for, oldest first.
     ...once && { maxBytes: Infinity, claimsInDueOrder: true },
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
-    breaker: new CircuitBreaker(() => 0),
+    suspensions: new Suspensions(() => 0),
     isSinglePass: true,
   });
   const { fetcher, completer } = pipeline;
@@ -164,7 +164,7 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
     // Waits for the outcomes, so that the next claim sees retries that are due immediately.
     await pipeline.deliver(claim, { signal: stop });
     if (once) {
-      await replaceReleasedRows(pipeline, claim.rows.length, stop);
+      await claimAfterCircuitOpened(pipeline, claim.rows.length, stop);
       break;
     }
     if (claim.rows.length > 0 || holdsSuspects) emptyClaims = 0;
@@ -180,8 +180,8 @@ export async function deliverDue({ core, within }: DeliveryTarget, request: DueR
  * When a `circuitBreaker` opens, its receiver's claimed rows are released so that the next claim can choose a probe. A
  * call with a single claim would never make that probe, so it goes on until it has run as many rows as it `claimed`.
  */
-async function replaceReleasedRows(pipeline: DeliveryPipeline, claimed: number, stop?: AbortSignal): Promise<void> {
-  const { served, windows: { openedReceivers } } = pipeline.admission;
+async function claimAfterCircuitOpened(pipeline: DeliveryPipeline, claimed: number, stop?: AbortSignal): Promise<void> {
+  const { served, outageDetector: { openedReceivers } } = pipeline.admission;
   while (openedReceivers.size > 0 && !stop?.aborted && !pipeline.completer.hasFailed) {
     const left = claimed - served.reduce((sum, { ended }) => sum + ended, 0);
     if (left <= 0) return;

@@ -18,7 +18,7 @@ import { Limiter } from "./limits/limiter.ts";
 import { localSlotsOf } from "./limits/local_slots.ts";
 import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
-import { Suspensions } from "./breaker/circuit_breaker.ts";
+import { CircuitBreaker } from "./breaker/circuit_breaker.ts";
 import { deliveryStateOf } from "./state.ts";
 import { RequestWatch } from "../storage/shared/own_requests.ts";
 import { realSleep } from "../util/clock.ts";
@@ -76,7 +76,7 @@ export class DeliveryPipeline implements Disposable {
   /** Undefined if no receiver has limits. */
   readonly limiter: Limiter | undefined;
   readonly scheduler: Scheduler;
-  readonly suspensions: Suspensions;
+  readonly breaker: CircuitBreaker;
   readonly runner: AttemptRunner;
   readonly completer: Completer;
   readonly handOver: HandOver;
@@ -149,7 +149,7 @@ export class DeliveryPipeline implements Disposable {
       within,
       now,
     });
-    this.suspensions = new Suspensions(core, admission, ambiguousFailures, recentDeliveries, onClaimable);
+    this.breaker = new CircuitBreaker(core, admission, ambiguousFailures, recentDeliveries, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
     const forRunner = { leases, pauses, limiter, outage, openingOutage, scheduler, state: shared };
     const runner = this.runner = new AttemptRunner(core, resolved, forRunner);
@@ -164,9 +164,9 @@ export class DeliveryPipeline implements Disposable {
 
   /** Passes the runner's reports on to the components that decide what starts next. */
   #attemptScheduler(onClaimable: () => void): AttemptScheduler {
-    const { admission, fetcher, limiter, suspensions } = this;
+    const { admission, fetcher, limiter, breaker } = this;
     const settle = (attempt: Attempt): void => {
-      if (!suspensions.onSettled(attempt)) return;
+      if (!breaker.onSettled(attempt)) return;
       this.scheduler.notify();
       onClaimable();
     };
@@ -177,13 +177,13 @@ export class DeliveryPipeline implements Disposable {
         return releaseReasonOf(admission, state, delivery.target, probes);
       },
       onExecuted: (attempt) => {
-        suspensions.onExecuted(attempt);
+        breaker.onExecuted(attempt);
         this.scheduler.onExecuted(attempt);
       },
       freeSlot: (attempt) => this.scheduler.freeSlot(attempt),
       handOver: (attempt) => this.#options.handOver && this.handOver.pass(attempt),
       onSettled: (attempt) => {
-        if (this.#options.isSinglePass) suspensions.limitOutages(attempt);
+        if (this.#options.isSinglePass) breaker.limitOutages(attempt);
         settle(attempt);
         deliveryStateOf(this.#core).settledAttempts++;
         if (fetcher.onSettled(attempt)) onClaimable();
@@ -292,7 +292,7 @@ export class DeliveryPipeline implements Disposable {
 
   /** The targets that are suspended or at a limit. */
   *heldTargets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly hold: Hold }> {
-    for (const held of this.suspensions.targets()) yield { ...held, hold: "suspended" };
+    for (const held of this.breaker.targets()) yield { ...held, hold: "suspended" };
     yield* this.limiter?.heldTargets() ?? [];
   }
 

@@ -27,8 +27,8 @@ export function checkLiveness({ liveness }: Core, livenessTimeoutMs: number): Pr
     })
   );
   const now = liveness.clock.monotonic();
-  const ended = liveness.workers.failures.filter(({ mayBeOutage, endedAt }) =>
-    !mayBeOutage || now - endedAt > livenessTimeoutMs
+  const ended = liveness.workers.failures.filter(({ awaitsRestart, endedAt }) =>
+    !awaitsRestart || now - endedAt > livenessTimeoutMs
   );
   const problems = [...ended.map(({ description }) => description), ...loopProblems];
   const loops = liveness.relays.flatMap((relay) => relay.loops.map(({ name }) => name));

@@ -7,7 +7,7 @@ import { receiversOf } from "../delivery/lanes.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { SLOT_WAIT_TIMEOUT_MS } from "../delivery/admission/admission.ts";
 import { isOrderedWithoutHandOver, isSaturated, planClaims, type PlannedClaim } from "../delivery/admission/policy.ts";
-import { CircuitBreaker } from "../delivery/breaker/suspensions.ts";
+import { Suspensions } from "../delivery/breaker/suspensions.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { defaultReservedSlots } from "../delivery/admission/slot_pool.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
@@ -96,7 +96,7 @@ export class ClaimLoop {
       reservedSlots: core.settings.reservedSlots ?? defaultReservedSlots(concurrency),
       receivers: this.#receivers,
       cursors: this.#cursors,
-      breaker: new CircuitBreaker(() => core.clock.monotonic()),
+      suspensions: new Suspensions(() => core.clock.monotonic()),
       isFair: this.#mayOverlap,
       awaitRepairUntil: options.signal,
       onClaimable: () => this.#alarm.ring(),
@@ -150,7 +150,7 @@ export class ClaimLoop {
         this.#alarm.reset();
         this.#watchdog.tick();
         missedRows.scanIfDue(this.#receivers);
-        this.pipeline.suspensions.deferrals.checkIfDue();
+        this.pipeline.breaker.deferrals.checkIfDue();
         try {
           if (this.#errorBackoff.isFailing) await this.#recheckDatabase();
           const { size } = this.#sizer;
@@ -292,12 +292,12 @@ export class ClaimLoop {
   /** Sleeps until a row is due, or a receiver that the last claim left out can take rows again. */
   async #sleepUntilDue(plan: readonly PlannedClaim[]): Promise<void> {
     if (this.#alarm.rang) return;
-    const { admission, fetcher, scheduler, suspensions } = this.pipeline;
+    const { admission, fetcher, scheduler, breaker } = this.pipeline;
     const planned = new Set(plan.flatMap(({ receivers }) => receivers));
     const omitted = new Set(this.#receivers.filter((key) => !planned.has(key) && !admission.inputs.isPaused(key)));
     const ms = Math.min(
       this.#pollBackoff.sleepMs(await fetcher.nextDue(this.#receivers.filter((key) => !omitted.has(key)))),
-      suspensions.nextEndMs,
+      breaker.nextEndMs,
       this.#cursors.nextFullScanMs(this.#core.clock.monotonic()) ?? Infinity,
     );
     if (omitted.size === 0) return await this.#sleep(ms);

@@ -139,9 +139,9 @@ export class StallMonitor {
       suspended: bounded(
         receivers.filter((key) => releaseReasonOf(admission, admission.stateOf(key), "") === "suspended"),
       ),
-      suspensions: bounded(this.#pipeline.suspensions.receivers()),
-      outages: bounded([...this.#pipeline.suspensions.outages(), ...taskOutages]),
-      targetOutages: bounded(this.#pipeline.suspensions.targetOutages()),
+      suspensions: bounded(this.#pipeline.breaker.receivers()),
+      outages: bounded([...this.#pipeline.breaker.outages(), ...taskOutages]),
+      targetOutages: bounded(this.#pipeline.breaker.targetOutages()),
       heldTargets: bounded(this.#pipeline.heldTargets()),
       unhandled: bounded(deliveryStateOf(this.#core).versionSkew.unhandled),
       staleStatements: bounded(deferredForStaleStatements(this.#core)),

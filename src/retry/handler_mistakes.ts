@@ -64,7 +64,7 @@ export function warnOfCancelledBatch(error: unknown, size: number, owner: object
 }
 
 /** Whether a returned value counts as thrown. Never throws. */
-export function isControlError(value: unknown): boolean {
+export function countsAsThrown(value: unknown): boolean {
   return mistakeIn(value) === "a control error";
 }
 

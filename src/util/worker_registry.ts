@@ -20,7 +20,7 @@ export interface WorkerFailure {
   readonly hadStarted: boolean;
   readonly isBrokerFailure: boolean;
   /** Whether an outage may explain it, so that the application gets time for a restart. */
-  readonly mayBeOutage: boolean;
+  readonly awaitsRestart: boolean;
   /** In monotonic time. */
   readonly endedAt: number;
 }
@@ -60,7 +60,7 @@ export class WorkerRegistry {
       hadStarted,
       isBrokerFailure,
       // A worker that has started waits out its database's outages.
-      mayBeOutage: isBrokerFailure || (!hadStarted && !isInvalidOption),
+      awaitsRestart: isBrokerFailure || (!hadStarted && !isInvalidOption),
       endedAt: this.#clock.monotonic(),
     };
     for (const duty of worker.duties) this.#failuresByDuty.set(duty, failure);

@@ -145,7 +145,7 @@ class Sender {
       if (!signal.aborted) await client.publish(...outgoing);
     } catch (error) {
       // The next send first tests the connection and declares the stream again, which shows whether this is an outage.
-      if (this.#ready === ready && (!isReady || hasNoResponders(error) || mayBeOutage(error))) {
+      if (this.#ready === ready && (!isReady || hasNoResponders(error) || isUnanswered(error))) {
         this.#ready = undefined;
         if (isClosed(error)) this.#client = undefined;
       }
@@ -198,7 +198,7 @@ function headersOf<T extends { set(name: string, value: string): unknown }>(
   return headers;
 }
 
-function mayBeOutage(error: unknown): boolean {
+function isUnanswered(error: unknown): boolean {
   const cause = causeOf(error);
   // An unknown error is a reply, or the client's refusal of one message.
   return blameFor(cause) === "either" && cause !== "unknown";

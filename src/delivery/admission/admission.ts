@@ -1,6 +1,6 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import type { CircuitBreaker, Probe } from "../breaker/suspensions.ts";
-import { CallWindows } from "../breaker/outage_detector.ts";
+import type { Probe, Suspensions } from "../breaker/suspensions.ts";
+import { OutageDetector } from "../breaker/outage_detector.ts";
 import { type ReceiverInputs, ReceiverState } from "./receiver_state.ts";
 import { SlotPool } from "./slot_pool.ts";
 import { SuspectTurns } from "./suspect_turns.ts";
@@ -25,8 +25,8 @@ export interface AdmissionOptions {
   readonly reservedSlots?: number;
   /** The receivers for which claims are planned. Default: none. */
   readonly receivers?: readonly string[];
-  /** Without a breaker, deferrals are recorded but suspend nothing. */
-  readonly breaker?: CircuitBreaker;
+  /** Those of lanes and publishers. Without it, deferrals are recorded but suspend nothing. */
+  readonly suspensions?: Suspensions;
   /** Whether a suspension lasts until the pipeline ends, as in `deliverPending`. Default false. */
   readonly isSinglePass?: boolean;
   /** Treats receivers as if they had no `circuitBreaker`, so that every failure uses an attempt. Default false. */
@@ -68,11 +68,11 @@ export class Admission {
   /** The receivers for which this pipeline plans claims. */
   readonly served: readonly ReceiverState[];
   /**
-   * Maps each failed attempt that is still being recorded to the breaker and circuit that it will then suspend. Nothing
+   * Maps each failed attempt that is still being recorded to the circuit that it will then suspend. Nothing
    * on that circuit starts in the meantime.
    */
-  readonly suspending: Map<object, readonly [CircuitBreaker, string]> = new Map();
-  readonly windows: CallWindows;
+  readonly suspending: Map<object, readonly [Suspensions, string]> = new Map();
+  readonly outageDetector: OutageDetector;
   /** Whether a delivery that may have crashed a process is running alone, or waiting to. */
   hasCrashSuspect = false;
   readonly suspectTurns: SuspectTurns;
@@ -90,7 +90,7 @@ export class Admission {
     const sharing = receivers.filter((key) => serial || !inputs.receivers.get(key)?.policy.publishes);
     this.options = options;
     this.inputs = inputs;
-    this.windows = new CallWindows(options.isSinglePass ?? false);
+    this.outageDetector = new OutageDetector(options.isSinglePass ?? false);
     this.suspectTurns = new SuspectTurns(inputs.now);
     this.slots = new SlotPool(concurrency, reservedSlots, sharing.length);
     this.served = receivers.map((key) => this.stateOf(key));
@@ -118,11 +118,11 @@ export class Admission {
    * suspended, too slow for the caller's deadline or between two crash suspects, 1 if a suspension calls for a trial
    * delivery (a probe), and otherwise Infinity.
    */
-  allowanceOf({ key, circuit, hasTargets, targetBreaker }: ReceiverState): number {
-    const { breaker, fitsDeadline } = this.options;
+  allowanceOf({ key, circuit, hasTargets, targetSuspensions }: ReceiverState): number {
+    const { suspensions, fitsDeadline } = this.options;
     if (this.inputs.isPaused(key) || fitsDeadline?.(key) === false || this.suspectTurns.heldMs(key, "") > 0) return 0;
-    const own = hasTargets ? undefined : targetBreaker?.allowance("");
-    return Math.min(breaker?.allowance(circuit!, key) ?? Infinity, own ?? Infinity);
+    const own = hasTargets ? undefined : targetSuspensions?.allowance("");
+    return Math.min(suspensions?.allowance(circuit!, key) ?? Infinity, own ?? Infinity);
   }
 
   /** Whether an outcome that is being recorded will suspend the queue's first row. */
@@ -130,10 +130,10 @@ export class Admission {
     if (this.suspending.size === 0) return false;
     const { state, firstRow } = queue;
     const target = state.targetOf(firstRow);
-    return [...this.suspending.values()].some(([breaker, circuit]) =>
-      breaker === this.options.breaker
+    return [...this.suspending.values()].some(([suspensions, circuit]) =>
+      suspensions === this.options.suspensions
         ? circuit === state.circuit
-        : breaker === state.targetBreaker && circuit === target
+        : suspensions === state.targetSuspensions && circuit === target
     );
   }
 
@@ -146,8 +146,8 @@ export class Admission {
     if (target) target.lastStart = state.turn.lastStart;
     const shared = state.circuit === undefined
       ? undefined
-      : this.options.breaker?.startProbe(state.circuit, state.key, state.hasTargets);
-    const own = state.targetBreaker?.startProbe(name);
+      : this.options.suspensions?.startProbe(state.circuit, state.key, state.hasTargets);
+    const own = state.targetSuspensions?.startProbe(name);
     return (shared || own) && [shared, own].filter((probe) => probe !== undefined);
   }
 

@@ -1,5 +1,5 @@
 import type { Receiver } from "../../declaration/receiver.ts";
-import { type CircuitBreaker, circuitOf } from "../breaker/suspensions.ts";
+import { circuitOf, type Suspensions } from "../breaker/suspensions.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 
@@ -46,7 +46,7 @@ export class ReceiverState extends Share {
   readonly key: string;
   /** Undefined when this process does not list it as a durable receiver; its rows then run no handler. */
   readonly receiver: Receiver | undefined;
-  /** The group with which `CircuitBreaker` suspends it: its lane, or itself if it is a publisher. */
+  /** The group with which it is suspended: its lane, or itself if it is a publisher. */
   readonly circuit: string | undefined;
   /** Where its handlers get their slots. */
   readonly pool: SlotPool;
@@ -58,7 +58,7 @@ export class ReceiverState extends Share {
   /** Divides its slots among its fan-out targets. Undefined if it has none. */
   readonly targets: TargetShares | undefined;
   /** Suspends single targets, and is created when first needed. Rows without a target use the circuit `""`. */
-  targetBreaker: CircuitBreaker | undefined;
+  targetSuspensions: Suspensions | undefined;
   /** Claimed rows that have not started. */
   queued = 0;
   /** Attempts that have given up their slot so far. */
@@ -91,7 +91,7 @@ export class ReceiverState extends Share {
     this.targets = targets && new TargetShares(pool, this, now, limits?.perTarget?.concurrency);
   }
 
-  /** The row's circuit in `targetBreaker`. Old rows may have a target although the receiver no longer has any. */
+  /** The row's circuit in `targetSuspensions`. Old rows may have a target although the receiver no longer has any. */
   targetOf({ target }: { readonly target: string }): string {
     return this.hasTargets ? target : "";
   }

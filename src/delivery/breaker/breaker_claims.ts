@@ -54,9 +54,9 @@ export class BreakerClaims {
 
   #probesNewest(row: ClaimedDelivery): boolean {
     const { admission } = this.#options;
-    if (!admission.windows.probesNewest(row)) return false;
+    if (!admission.outageDetector.probesNewest(row)) return false;
     const state = admission.stateOf(row.receiverKey);
-    return state.targetBreaker?.allowance(state.targetOf(row)) === 1;
+    return state.targetSuspensions?.allowance(state.targetOf(row)) === 1;
   }
 
   /** The result may be one of `claimed`, which are rows of one destination. */

@@ -1,3 +1,19 @@
+/**
+ * The circuit breaker stops calls to a destination (a receiver, or one of its targets) that is throttled or down. Its
+ * state is per process.
+ *
+ * A deferral (`RetryAfter` with `counts: false`) or a broker's outage opens a circuit at once. Nothing on that circuit
+ * starts for a time, and then a single delivery does: the probe. If it gets through, the circuit closes
+ * (`Suspensions`).
+ *
+ * A handler's ordinary error may be an outage or a bad event. It counts here only with the option `circuitBreaker`:
+ *
+ * 1. Five failed calls in a row open the circuit, or more if the destination is flaky (`OutageDetector`).
+ * 2. The probe is usually the newest untried delivery, so it is not one more of a run of bad events (`BreakerClaims`).
+ * 3. A failure uses an attempt only if another delivery has succeeded since this one last failed (`AmbiguousFailures`).
+ * 4. It never uses the last attempt while at least five and over a third of the newest deliveries are failing
+ *    (`RecentDeliveries`).
+ */
 import type { Core } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import {
@@ -5,9 +21,9 @@ import {
   isDestinationUnavailable,
   isOrdinaryError,
   isRequestedRetry,
-  mayBeOutage,
   resolveAmbiguity,
   type RetryContext,
+  sparesAttempt,
   suspensionMs,
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
@@ -17,7 +33,7 @@ import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
-import type { CircuitBreaker } from "./suspensions.ts";
+import type { Suspensions } from "./suspensions.ts";
 import { destinationOf, isFirstTry } from "./destination.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import type { RecentDeliveries } from "./recent_deliveries.ts";
@@ -37,18 +53,16 @@ const MAX_REPEATS_PER_PASS = 5;
 export const CIRCUIT_OPEN = "circuit breaker open";
 
 /**
- * Updates the circuit breakers from attempts' outcomes. A lane, receiver or target is suspended when a handler defers
- * its delivery (`RetryAfter` with `counts: false`) or finds its destination unavailable. It resumes when a trial
- * delivery, the probe, gets through. Unlike an operator's pause, a suspension exists only in this process.
+ * Decides from each attempt's outcome who is to blame, and opens and closes the circuits.
  *
  * Suspending takes two steps. `onExecuted` stops further starts as soon as the handler has failed, and `onSettled`
  * opens the circuit once the database has recorded that failure.
  */
-export class Suspensions {
+export class CircuitBreaker {
   readonly deferrals: DeferralWatcher;
   readonly #core: Core;
   readonly #admission: Admission;
-  readonly #breaker: CircuitBreaker | undefined;
+  readonly #suspensions: Suspensions | undefined;
   readonly #ambiguous: AmbiguousFailures;
   readonly #recent: RecentDeliveries;
   /** How often each delivery has met an outage, or what may be one. Kept only in a single pass. */
@@ -66,7 +80,7 @@ export class Suspensions {
   ) {
     this.#core = core;
     this.#admission = admission;
-    this.#breaker = admission.options.breaker;
+    this.#suspensions = admission.options.suspensions;
     this.#ambiguous = ambiguous;
     this.#recent = recent;
     this.deferrals = new DeferralWatcher(core, onEndedEarly);
@@ -76,10 +90,10 @@ export class Suspensions {
   onExecuted(attempt: Attempt): void {
     this.#assignBlame(attempt);
     const { outcome, delivery } = attempt;
-    if (!this.#breaker || outcome?.kind !== "failed") return;
+    if (!this.#suspensions || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
-    const isUnavailable = attempt.mayBeOutage
-      ? this.#admission.windows.isOpen(delivery)
+    const isUnavailable = attempt.isSpared
+      ? this.#admission.outageDetector.isOpen(delivery)
       : isDestinationUnavailable(outcome, retry);
     if (!isUnavailable && suspensionMs(outcome, retry) === undefined) return;
     const state = this.#admission.stateOf(delivery.receiverKey);
@@ -90,8 +104,8 @@ export class Suspensions {
     this.#admission.suspending.set(
       attempt,
       isOfTarget
-        ? [state.targetBreaker ??= this.#breaker.sibling(), state.targetOf(delivery)]
-        : [this.#breaker, state.circuit!],
+        ? [state.targetSuspensions ??= this.#suspensions.sibling(), state.targetOf(delivery)]
+        : [this.#suspensions, state.circuit!],
     );
   }
 
@@ -105,7 +119,7 @@ export class Suspensions {
     if (hasBreaker) this.#ambiguous.adopt(delivery, attempt.claimedAt);
     if (outcome?.kind === "succeeded") {
       this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
-      this.#admission.windows.onSucceeded(delivery, attempt.batch ?? attempt);
+      this.#admission.outageDetector.onSucceeded(delivery, attempt.batch ?? attempt);
       if (hasBreaker) this.#recent.onExecuted(delivery, true);
     }
     if (outcome?.kind !== "failed") return;
@@ -124,16 +138,20 @@ export class Suspensions {
   /** Decides whether an error under `circuitBreaker` may be an outage. Logs and hooks get the original either way. */
   #weighHandlerError(attempt: Attempt, error: unknown, retry: RetryContext): void {
     const { delivery } = attempt;
-    const { windows, options: { isSinglePass } } = this.#admission;
-    const isOpen = windows.isOpen(delivery);
+    const { outageDetector, options: { isSinglePass } } = this.#admission;
+    const isOpen = outageDetector.isOpen(delivery);
     const evidence = attempt.evidence = this.#ambiguous.onFailed(delivery, performance.now(), isOpen);
     this.#recent.onExecuted(delivery, false);
-    attempt.mayBeOutage = mayBeOutage(error, retry, evidence, this.#recent.isDegraded(delivery));
+    attempt.isSpared = sparesAttempt(error, retry, evidence, this.#recent.isDegraded(delivery));
     // A delivery whose errors have used an attempt is probably a bad event, and must not open a quiet receiver's
     // circuit. A single pass counts its retries anyway, or in an outage it would call every one of them.
     const isLikelyBad = delivery.attempts > 0 && !isRequestedRetry(error);
-    if (attempt.mayBeOutage && (!isLikelyBad || isOpen || isSinglePass)) {
-      windows.onFailed(delivery, attempt.batch ?? attempt, attempt.probes && performance.now() - attempt.startedAt!);
+    if (attempt.isSpared && (!isLikelyBad || isOpen || isSinglePass)) {
+      outageDetector.onFailed(
+        delivery,
+        attempt.batch ?? attempt,
+        attempt.probes && performance.now() - attempt.startedAt!,
+      );
     }
   }
 
@@ -150,8 +168,8 @@ export class Suspensions {
     const circuit = suspending.get(attempt);
     if (circuit && isConclusive) this.#suspend(attempt, ...circuit);
     // Under `circuitBreaker` it takes a success: a handler that cancels its delivery may not have called anything.
-    const hasRecovered = isConclusive && !this.#admission.windows.isOpen(attempt.delivery);
-    for (const probe of probes ?? []) probe.breaker.endProbe(probe, hasRecovered);
+    const hasRecovered = isConclusive && !this.#admission.outageDetector.isOpen(attempt.delivery);
+    for (const probe of probes ?? []) probe.suspensions.endProbe(probe, hasRecovered);
     attempt.probes = undefined;
     return suspending.delete(attempt) || probes !== undefined;
   }
@@ -160,11 +178,12 @@ export class Suspensions {
    * An outage uses no attempt, so its deliveries keep coming due, and a single pass might never end. This leaves the
    * receiver, or its target, to the next pass.
    */
-  limitOutages({ outcome, delivery, mayBeOutage, evidence, probes }: Attempt): void {
+  limitOutages({ outcome, delivery, isSpared, evidence, probes }: Attempt): void {
     if (outcome?.kind === "databaseOutage") {
       if (increment(this.#outagesById, delivery.fence.id) >= MAX_OUTAGES_PER_PASS) this.#leaveToNextPass(delivery);
-    } else if (mayBeOutage && increment(this.#outagesById, delivery.fence.id) > 1) {
-      // Retries are worth making while others succeed. And a probe does not show that the queue has come round.
+    } else if (isSpared && increment(this.#outagesById, delivery.fence.id) > 1) {
+      // A second failure of one delivery suggests that the pass has run out of new ones. That does not follow for a
+      // probe, which is picked out of order. Nor should the pass stop while other retries are succeeding.
       if (evidence!.isIntermittent || probes) return;
       const repeats = increment(this.#repeatsByDestination, destinationOf(delivery));
       if (repeats >= MAX_REPEATS_PER_PASS) this.#leaveToNextPass(delivery);
@@ -173,11 +192,11 @@ export class Suspensions {
 
   #leaveToNextPass(delivery: ClaimedDelivery): void {
     const state = this.#admission.stateOf(delivery.receiverKey);
-    state.targetBreaker ??= this.#breaker?.sibling();
-    state.targetBreaker?.trip(state.targetOf(delivery), { receiverKey: delivery.receiverKey });
+    state.targetSuspensions ??= this.#suspensions?.sibling();
+    state.targetSuspensions?.trip(state.targetOf(delivery), { receiverKey: delivery.receiverKey });
   }
 
-  #suspend(attempt: Attempt, breaker: CircuitBreaker, circuit: string): void {
+  #suspend(attempt: Attempt, suspensions: Suspensions, circuit: string): void {
     const { outcome, delivery } = attempt;
     const { receiverKey } = delivery;
     if (outcome?.kind !== "failed") return;
@@ -185,19 +204,23 @@ export class Suspensions {
     const requestedMs = suspensionMs(outcome, retry);
     if (requestedMs !== undefined) {
       const isWaiting = attempt.settlement?.kind === "deferredUntil";
-      if (isWaiting) this.deferrals.add(attempt.delivery.fence.id, breaker, circuit, requestedMs);
-      return breaker.suspend(circuit, requestedMs, receiverKey);
+      if (isWaiting) this.deferrals.add(attempt.delivery.fence.id, suspensions, circuit, requestedMs);
+      return suspensions.suspend(circuit, requestedMs, receiverKey);
     }
     const cause = unavailabilityOf(outcome.error, retry);
     const unavailability = { receiverKey, cause, isRetry: !isFirstTry(delivery) };
-    if (attempt.mayBeOutage) {
-      const { windows } = this.#admission;
-      breaker.trip(circuit, { ...unavailability, isHandlerError: true, probesAtOnce: windows.probesAtOnce(delivery) });
+    if (attempt.isSpared) {
+      const { outageDetector } = this.#admission;
+      suspensions.trip(circuit, {
+        ...unavailability,
+        isHandlerError: true,
+        probesAtOnce: outageDetector.probesAtOnce(delivery),
+      });
       // Until a probe has failed too, it may be a false alarm that delays nothing.
-      if (attempt.probes && windows.failedProbes(delivery) === 1) this.#logOpened(attempt, outcome.error);
+      if (attempt.probes && outageDetector.failedProbes(delivery) === 1) this.#logOpened(attempt, outcome.error);
       return;
     }
-    const ms = breaker.trip(circuit, unavailability);
+    const ms = suspensions.trip(circuit, unavailability);
     if (ms === undefined) return;
     const response = describeHttpStatus(outcome.error);
     const why = response ? "{cause}, {response}" : "{cause}";
@@ -208,7 +231,7 @@ export class Suspensions {
       ...response && { response },
       seconds: Math.round(ms / 100) / 10,
     };
-    if (breaker === this.#breaker) {
+    if (suspensions === this.#suspensions) {
       return log.warn(
         `destination of receiver {receiver} is unavailable ({error}): ${why}; retrying in {seconds} s`,
         properties,
@@ -236,9 +259,9 @@ export class Suspensions {
 
   /** The targets that are suspended now. */
   *targets(): Iterable<{ readonly receiverKey: string; readonly target: string; readonly remainingMs: number }> {
-    for (const { key, targetBreaker } of this.#admission.served) {
-      for (const target of targetBreaker?.suspended() ?? []) {
-        yield { receiverKey: key, target, remainingMs: Math.round(targetBreaker!.remainingMs(target)) };
+    for (const { key, targetSuspensions } of this.#admission.served) {
+      for (const target of targetSuspensions?.suspended() ?? []) {
+        yield { receiverKey: key, target, remainingMs: Math.round(targetSuspensions!.remainingMs(target)) };
       }
     }
   }
@@ -246,7 +269,7 @@ export class Suspensions {
   /** The receivers whose lane or broker is suspended now. */
   *receivers(): Iterable<{ readonly receiverKey: string; readonly remainingMs: number }> {
     for (const { key, circuit } of this.#admission.served) {
-      const remainingMs = Math.round(this.#breaker?.remainingMs(circuit!, key) ?? 0);
+      const remainingMs = Math.round(this.#suspensions?.remainingMs(circuit!, key) ?? 0);
       if (remainingMs > 0) yield { receiverKey: key, remainingMs };
     }
   }
@@ -254,8 +277,8 @@ export class Suspensions {
   /** The receivers whose destination has not recovered from an outage, with its cause. */
   *outages(): Iterable<{ readonly name: string; readonly cause: string }> {
     for (const state of this.#admission.served) {
-      const { key, circuit, targetBreaker } = state;
-      const cause = this.#breaker?.outageOf(circuit!, key) ?? targetBreaker?.outageOf("", key);
+      const { key, circuit, targetSuspensions } = state;
+      const cause = this.#suspensions?.outageOf(circuit!, key) ?? targetSuspensions?.outageOf("", key);
       if (cause) yield { name: key, cause: describeOutage(state, cause) };
     }
   }
@@ -263,7 +286,7 @@ export class Suspensions {
   /** The receivers with targets that have not recovered from an outage: how many, and the latest cause. */
   *targetOutages(): Iterable<{ readonly name: string; readonly cause: string; readonly targets: number }> {
     for (const state of this.#admission.served.filter(({ hasTargets }) => hasTargets)) {
-      const causes = state.targetBreaker?.outages() ?? [];
+      const causes = state.targetSuspensions?.outages() ?? [];
       if (causes.length === 0) continue;
       yield { name: state.key, cause: describeOutage(state, causes.at(-1)!), targets: causes.length };
     }
@@ -271,9 +294,9 @@ export class Suspensions {
 
   /** Milliseconds until the next suspension of a lane or a whole receiver ends; Infinity if there is none. */
   get nextEndMs(): number {
-    let ms = this.#breaker?.nextEndMs ?? Infinity;
-    for (const { hasTargets, targetBreaker } of this.#admission.served) {
-      if (!hasTargets) ms = Math.min(ms, targetBreaker?.nextEndMs ?? Infinity);
+    let ms = this.#suspensions?.nextEndMs ?? Infinity;
+    for (const { hasTargets, targetSuspensions } of this.#admission.served) {
+      if (!hasTargets) ms = Math.min(ms, targetSuspensions?.nextEndMs ?? Infinity);
     }
     return ms;
   }

@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
-import type { CircuitBreaker } from "./suspensions.ts";
+import type { Suspensions } from "./suspensions.ts";
 import { MAX_TARGETS } from "./destination.ts";
 
 const log = logger(["delivery"]);
@@ -12,7 +12,7 @@ const MARGIN_MS = 1_000;
 const IDS_PER_QUERY = 1_000;
 
 interface Deferral {
-  readonly breaker: CircuitBreaker;
+  readonly suspensions: Suspensions;
   readonly circuit: string;
   /** Monotonic time at which the requested wait ends. */
   readonly until: number;
@@ -41,9 +41,9 @@ export class DeferralWatcher {
   }
 
   /** Called when a recorded deferral has suspended the circuit for `ms`. */
-  add(deliveryId: string, breaker: CircuitBreaker, circuit: string, ms: number): void {
+  add(deliveryId: string, suspensions: Suspensions, circuit: string, ms: number): void {
     this.#deferrals.delete(deliveryId);
-    this.#deferrals.set(deliveryId, { breaker, circuit, until: this.#core.clock.monotonic() + ms });
+    this.#deferrals.set(deliveryId, { suspensions, circuit, until: this.#core.clock.monotonic() + ms });
     if (this.#deferrals.size > MAX_TARGETS) this.#deferrals.delete(this.#deferrals.keys().next().value!);
   }
 
@@ -74,7 +74,7 @@ export class DeferralWatcher {
         this.#deferrals.delete(id);
         // Applications cancel routinely, and that does not lift the wait that the destination asked for.
         if (cancelled.some((row) => row.id === id)) continue;
-        deferral.breaker.endEarly(deferral.circuit);
+        deferral.suspensions.endEarly(deferral.circuit);
         this.#onEnded();
       }
     }

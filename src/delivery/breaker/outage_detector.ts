@@ -32,7 +32,7 @@ interface Window {
  * if no other call failed, and about 120 if half of them did. Any success closes it. So each time that a probe shows a
  * run of bad events to be a false alarm, the next alarm needs a run four times as long.
  */
-export class CallWindows {
+export class OutageDetector {
   /** The keys of the receivers for which a circuit has ever opened. */
   readonly openedReceivers: Set<string> = new Set();
   readonly #isSinglePass: boolean;

@@ -37,7 +37,7 @@ interface Suspension {
 
 /** The single delivery that is let through after a suspension. */
 export interface Probe {
-  readonly breaker: CircuitBreaker;
+  readonly suspensions: Suspensions;
   readonly circuit: string;
   /** The end of the suspension that it follows. */
   readonly until: number;
@@ -50,7 +50,7 @@ export interface Unavailability {
   readonly cause?: FailureCause | undefined;
   /** Whether the delivery has failed before. */
   readonly isRetry?: boolean;
-  /** Whether `CallWindows` has opened the circuit for a handler's errors, in which case a retry opens it too. */
+  /** Whether `OutageDetector` has opened the circuit for a handler's errors, in which case a retry opens it too. */
   readonly isHandlerError?: boolean;
   /** Whether the next probe may start without a wait. */
   readonly probesAtOnce?: boolean;
@@ -75,18 +75,18 @@ export function circuitOf({ key, policy }: Receiver): string {
  *
  * The state is per process: each relay discovers the problem with one call of its own.
  */
-export class CircuitBreaker {
+export class Suspensions {
   readonly #now: () => number;
-  readonly #suspensions = new Map<string, Suspension>();
+  readonly #byCircuit = new Map<string, Suspension>();
 
   /** @param now monotonic milliseconds; with a constant, suspensions never end */
   constructor(now: () => number) {
     this.#now = now;
   }
 
-  /** An empty breaker with the same clock. */
-  sibling(): CircuitBreaker {
-    return new CircuitBreaker(this.#now);
+  /** An empty set of suspensions with the same clock. */
+  sibling(): Suspensions {
+    return new Suspensions(this.#now);
   }
 
   /** Suspends a circuit for the requested time. Overlapping requests end at the latest one. */
@@ -97,7 +97,7 @@ export class CircuitBreaker {
 
   /** Lets a probe through now. The circuit resumes only if the destination has recovered. */
   endEarly(circuit: string): void {
-    const suspension = this.#suspensions.get(circuit);
+    const suspension = this.#byCircuit.get(circuit);
     if (suspension) suspension.until = Math.min(suspension.until, this.#now());
   }
 
@@ -111,7 +111,7 @@ export class CircuitBreaker {
     const { receiverKey, cause, isRetry, isHandlerError, probesAtOnce } = unavailability;
     const isAmbiguous = cause !== undefined && blameFor(cause) === "either";
     const isInconclusive = isAmbiguous && isRetry;
-    if (isInconclusive && !isHandlerError && !this.#suspensions.has(circuit)) return undefined;
+    if (isInconclusive && !isHandlerError && !this.#byCircuit.has(circuit)) return undefined;
     const suspension = this.#open(circuit, receiverKey);
     suspension.outage = cause ?? "unknown";
     if (suspension.until > this.#now()) return undefined;
@@ -119,7 +119,7 @@ export class CircuitBreaker {
       suspension.until = this.#now();
       return 0;
     }
-    const ms = outageWaitMs(
+    const ms = probeWaitMs(
       isInconclusive ? 0 : suspension.doublings,
       isHandlerError ? MAX_HANDLER_ERROR_WAIT_MS : MAX_OUTAGE_WAIT_MS,
     );
@@ -130,13 +130,13 @@ export class CircuitBreaker {
 
   /** Why the receiver's destination is unavailable; undefined once it has recovered. */
   outageOf(circuit: string, receiverKey: string): FailureCause | undefined {
-    const suspension = this.#suspensions.get(circuit);
+    const suspension = this.#byCircuit.get(circuit);
     return suspension?.requestedBy.has(receiverKey) ? suspension.outage : undefined;
   }
 
   /** The cause of each circuit's outage that has not ended. */
   outages(): FailureCause[] {
-    return [...this.#suspensions.values()].flatMap(({ outage }) => outage ?? []);
+    return [...this.#byCircuit.values()].flatMap(({ outage }) => outage ?? []);
   }
 
   /** Milliseconds until a delivery may start: 0 if one may now, Infinity if a probe must end first. */
@@ -149,17 +149,17 @@ export class CircuitBreaker {
   /** Whether a delivery may not start. One of its `probes` exempts it, unless the suspension was extended since. */
   isSuspended(circuit: string, receiverKey?: string, probes?: readonly Probe[]): boolean {
     if (this.remainingMs(circuit, receiverKey) === 0) return false;
-    return probes?.find(({ breaker }) => breaker === this)?.until !== this.#suspensions.get(circuit)!.until;
+    return probes?.find(({ suspensions }) => suspensions === this)?.until !== this.#byCircuit.get(circuit)!.until;
   }
 
   /** Whether any circuit is open or half-open. */
-  get hasSuspensions(): boolean {
-    return this.#suspensions.size > 0;
+  get hasAny(): boolean {
+    return this.#byCircuit.size > 0;
   }
 
   /** The circuits on which no delivery may start. */
   suspended(): string[] {
-    return [...this.#suspensions.keys()].filter((circuit) => this.isSuspended(circuit));
+    return [...this.#byCircuit.keys()].filter((circuit) => this.isSuspended(circuit));
   }
 
   /** How many rows may be claimed: 0, 1 (a probe) or Infinity. */
@@ -170,32 +170,32 @@ export class CircuitBreaker {
 
   /** Called when a delivery starts. Returns a probe if it is the first after a suspension. */
   startProbe(circuit: string, receiverKey?: string, hasTargets: boolean = false): Probe | undefined {
-    const suspension = this.#suspensions.get(circuit);
+    const suspension = this.#byCircuit.get(circuit);
     if (suspension === undefined) return undefined;
     if (this.#affecting(circuit, receiverKey) === undefined) {
       // Another relay may have taken the deferred delivery, so that no probe ever comes.
-      if (!suspension.probe && this.#now() - suspension.until >= MAX_PROBE_WAIT_MS) this.#suspensions.delete(circuit);
+      if (!suspension.probe && this.#now() - suspension.until >= MAX_PROBE_WAIT_MS) this.#byCircuit.delete(circuit);
       return undefined;
     }
     const isShared = hasTargets || suspension.requestedBy.size > 1;
     // A probe can hang on a connection from during the outage, and must not delay the recovery until its timeout.
     const exclusiveMs = isShared ? EXCLUSIVE_PROBE_MS : suspension.outage ? MAX_OUTAGE_WAIT_MS : Infinity;
     suspension.probeUntil = this.#now() + exclusiveMs;
-    return suspension.probe = { breaker: this, circuit, until: suspension.until };
+    return suspension.probe = { suspensions: this, circuit, until: suspension.until };
   }
 
   /** Resumes the circuit if the destination has recovered; otherwise allows the next probe. */
   endProbe(probe: Probe, hasRecovered: boolean): void {
-    const suspension = this.#suspensions.get(probe.circuit);
+    const suspension = this.#byCircuit.get(probe.circuit);
     if (suspension?.probe === probe) suspension.probe = undefined;
     // This or another delivery may have extended the suspension since.
-    if (hasRecovered && suspension?.until === probe.until) this.#suspensions.delete(probe.circuit);
+    if (hasRecovered && suspension?.until === probe.until) this.#byCircuit.delete(probe.circuit);
   }
 
   /** Milliseconds until the next suspension ends, or null. */
   get nextEndMs(): number | null {
     const now = this.#now();
-    const ends = [...this.#suspensions.values()]
+    const ends = [...this.#byCircuit.values()]
       .flatMap(({ until, probe, probeUntil }) => probe ? [until, probeUntil] : [until])
       .filter((end) => end > now && end < Infinity);
     return ends.length === 0 ? null : Math.min(...ends) - now;
@@ -205,7 +205,7 @@ export class CircuitBreaker {
    * The circuit's suspension, if it applies to the receiver. An expired one applies only to those that requested it.
    */
   #affecting(circuit: string, receiverKey: string | undefined): Suspension | undefined {
-    const suspension = this.#suspensions.get(circuit);
+    const suspension = this.#byCircuit.get(circuit);
     if (suspension === undefined || receiverKey === undefined) return suspension;
     const { requestedBy, until } = suspension;
     return requestedBy.size === 0 || requestedBy.has(receiverKey) || until > this.#now() ? suspension : undefined;
@@ -213,7 +213,7 @@ export class CircuitBreaker {
 
   /** Creates or updates the circuit's suspension after a failure. The caller sets its end. */
   #open(circuit: string, receiverKey: string | undefined): Suspension {
-    const suspension = this.#suspensions.get(circuit) ??
+    const suspension = this.#byCircuit.get(circuit) ??
       {
         until: -Infinity,
         probe: undefined,
@@ -226,12 +226,12 @@ export class CircuitBreaker {
     suspension.probe = undefined;
     if (receiverKey !== undefined) suspension.requestedBy.add(receiverKey);
     // The circuit that was suspended longest ago is forgotten. At worst, its destination is called early.
-    setBounded(this.#suspensions, circuit, suspension, MAX_TARGETS);
+    setBounded(this.#byCircuit, circuit, suspension, MAX_TARGETS);
     return suspension;
   }
 }
 
-/** Doubles with each outage, with jitter so that relays do not probe together. */
-function outageWaitMs(doublings: number, maxMs: number): number {
+/** The wait for the next probe. It doubles with each outage, with jitter so that relays do not probe together. */
+function probeWaitMs(doublings: number, maxMs: number): number {
   return Math.min(MIN_OUTAGE_WAIT_MS * 2 ** doublings, maxMs) * (0.75 + Math.random() / 4);
 }

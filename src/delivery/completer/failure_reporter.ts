@@ -139,7 +139,7 @@ function logFailedAttempt(
     : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
   // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
-  const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.mayBeOutage && isFirstTry(delivery));
+  const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.isSpared && isFirstTry(delivery));
   const cause = outcome?.kind === "undecodable" ? `: ${describeDecodeFailure(outcome.error)}` : "";
   logFailure(log, core, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",

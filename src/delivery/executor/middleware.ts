@@ -1,5 +1,5 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
-import { isControlError } from "../../retry/handler_mistakes.ts";
+import { countsAsThrown } from "../../retry/handler_mistakes.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -39,7 +39,7 @@ export async function runMiddleware(
 
   const returned = (async () => await hook(attempt.context!, next))().then(
     (value: unknown) => {
-      if (!called) attempt.end({ kind: "failed", error: isControlError(value) ? value : neverCalled() });
+      if (!called) attempt.end({ kind: "failed", error: countsAsThrown(value) ? value : neverCalled() });
     },
     (thrown: unknown) => {
       if (!called) attempt.end({ kind: "failed", error: thrown });

@@ -265,7 +265,7 @@ export class TargetClaims {
     const cooldownMs = mayCoolDown ? candidate.cooldownUntil - this.#core.clock.monotonic() : 0;
     const state = admission.stateOf(key);
     const heldMs = Math.max(pauses.remainingMs(key, now(), target), cooldownMs) || limiter?.targetWaitMs(key, target) ||
-      state.targetBreaker?.remainingMs(target) || admission.suspectTurns.heldMs(key, target);
+      state.targetSuspensions?.remainingMs(target) || admission.suspectTurns.heldMs(key, target);
     if (heldMs) return heldMs;
     if (hasSlotFor(admission, state, target)) return 0;
     admission.onTargetSkipped(state, target);

@@ -67,9 +67,9 @@ export class AttemptQueue implements WaitingRows {
 
   /** Whether the first entry would start as the probe of a suspended target, and its receiver has `circuitBreaker`. */
   get probesTarget(): boolean {
-    const { hasTargets, receiver, targetBreaker } = this.state;
+    const { hasTargets, receiver, targetSuspensions } = this.state;
     if (!hasTargets || !receiver?.policy.circuitBreaker) return false;
-    return targetBreaker?.allowance(this.firstRow.target) === 1;
+    return targetSuspensions?.allowance(this.firstRow.target) === 1;
   }
 
   /** Which batches these attempts may join. Undefined unless the receiver has both batches and targets. */

@@ -5,7 +5,7 @@ import { event } from "../../../src/declaration/event.ts";
 import { receiver } from "../../../src/declaration/receiver.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import { lanesOf, receiversOf, requireLane } from "../../../src/delivery/lanes.ts";
-import { CircuitBreaker } from "../../../src/delivery/breaker/suspensions.ts";
+import { Suspensions } from "../../../src/delivery/breaker/suspensions.ts";
 import type { ClaimRequest } from "../../../src/storage/storage.ts";
 import { claimed, coreOf } from "./given.ts";
 import { DeliveryPipeline } from "../../../src/delivery/pipeline.ts";
@@ -24,18 +24,18 @@ function given(...receivers: Parameters<typeof buildRegistry>[0][number][]) {
   };
   const core: Core = { ...coreOf({ claim }), registry: buildRegistry(receivers, []) };
   const clock = { now: 0 };
-  const breaker = new CircuitBreaker(() => clock.now);
+  const suspensions = new Suspensions(() => clock.now);
   const due = async (lane: string | null) => {
     using pipeline = new DeliveryPipeline(core, {
       worker: "w",
       concurrency: 1,
       receivers: receiversOf(core, lane),
-      breaker: breaker,
+      suspensions,
     });
     const { rows } = await pipeline.claim(100);
     return [asked.splice(0), rows.map(({ receiverKey }) => receiverKey)];
   };
-  return { core, clock, breaker, due };
+  return { core, clock, suspensions, due };
 }
 
 describe("lanes", () => {
@@ -71,19 +71,19 @@ describe("lanes", () => {
   });
 
   it("a suspended lane is not claimed from", async () => {
-    const { breaker, due } = given(plain, mail, sms);
-    breaker.suspend("mail", 10);
+    const { suspensions, due } = given(plain, mail, sms);
+    suspensions.suspend("mail", 10);
     assert.deepEqual(await due("mail"), [[], []]);
     assert.deepEqual(await due(null), [[[["stock", "sms"], 100]], ["stock", "sms"]]);
   });
 
   it("a lane claims one row when its pause ends", async () => {
-    const { clock, breaker, due } = given(plain, mail);
-    breaker.suspend("mail", 10);
+    const { clock, suspensions, due } = given(plain, mail);
+    suspensions.suspend("mail", 10);
     clock.now = 10;
     assert.deepEqual(await due("mail"), [[[["mail"], 1]], ["mail"]]);
     assert.deepEqual(await due(null), [[[["stock"], 50], [["mail"], 1]], ["stock", "mail"]]);
-    breaker.startProbe("mail");
+    suspensions.startProbe("mail");
     assert.deepEqual(await due(null), [[[["stock"], 100]], ["stock"]]);
   });
 });

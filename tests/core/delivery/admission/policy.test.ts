@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { event, receiver, type ReceiverOptions } from "../../../../mod.ts";
 import { Admission, type AdmissionOptions } from "../../../../src/delivery/admission/admission.ts";
-import { CircuitBreaker } from "../../../../src/delivery/breaker/suspensions.ts";
+import { Suspensions } from "../../../../src/delivery/breaker/suspensions.ts";
 import { hasSlotFor, holdOf, nextToStart, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
 import { Rotation } from "../../../../src/delivery/admission/receiver_state.ts";
 import { type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
@@ -16,7 +16,7 @@ const names = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`
 function given(declared: Record<string, ReceiverOptions>, options: Partial<AdmissionOptions> = {}) {
   const clock = { now: 0 };
   const now = () => clock.now;
-  const breaker = new CircuitBreaker(now);
+  const suspensions = new Suspensions(now);
   const receivers = new Map(
     Object.entries(declared).map(([key, own]) => [key, receiver(Happened, key, () => {}, own)]),
   );
@@ -29,7 +29,7 @@ function given(declared: Record<string, ReceiverOptions>, options: Partial<Admis
       claimsInDueOrder: false,
       isFair: true,
       receivers: [...receivers.keys()],
-      breaker,
+      suspensions,
       ...options,
     },
     {
@@ -69,15 +69,15 @@ function given(declared: Record<string, ReceiverOptions>, options: Partial<Admis
       end!();
     }
   };
-  return { admission, clock, breaker, plan, hold, start, quotas, run };
+  return { admission, clock, suspensions, plan, hold, start, quotas, run };
 }
 
 it("names the rule that holds a delivery", () => {
-  const { hold, start, breaker } = given(
+  const { hold, start, suspensions } = given(
     { paused: {}, late: {}, mail: { lane: "mail" }, capped: { concurrency: 2 }, busy: {}, idle: {} },
     { fitsDeadline: (key) => key !== "late", reservedSlots: 1 },
   );
-  breaker.suspend("mail", 10);
+  suspensions.suspend("mail", 10);
   assert.deepEqual([start("capped").length, start("busy").length], [2, 7]);
   assert.deepEqual(
     ["paused", "late", "mail", "capped", "busy", "idle"].map((key) => hold(key)),
@@ -260,16 +260,16 @@ it("fills whole claims for fast targets", () => {
 });
 
 it("probes a lane only with the receiver that suspended it", () => {
-  const { breaker, clock, start, hold } = given({ mail: {}, report: {} });
-  breaker.suspend("default", 500, "mail");
+  const { suspensions, clock, start, hold } = given({ mail: {}, report: {} });
+  suspensions.suspend("default", 500, "mail");
   assert.equal(hold("report"), "suspended");
   clock.now = 500;
   assert.deepEqual([start("report", "", 3).length, start("mail").length], [3, 1]);
 });
 
 it("stops claiming for a probe that never comes", () => {
-  const { plan, breaker, clock, run } = given({ mail: {}, report: {} });
-  breaker.suspend("default", 500, "mail");
+  const { plan, suspensions, clock, run } = given({ mail: {}, report: {} });
+  suspensions.suspend("default", 500, "mail");
   clock.now = 500;
   run("report", [""], 60_000);
   assert.deepEqual(plan(), ["1 oldest of mail", "100 oldest of report"]);
@@ -311,8 +311,8 @@ it("keeps only one slot free for a backlogged receiver's idle target", () => {
 });
 
 it("does not let a hung probe hold other targets", () => {
-  const { breaker, clock, start, hold } = given({ hook: fansOut });
-  breaker.suspend("default", 500, "hook");
+  const { suspensions, clock, start, hold } = given({ hook: fansOut });
+  suspensions.suspend("default", 500, "hook");
   clock.now = 500;
   assert.equal(start("hook", "hung").length, 1);
   clock.now = 1500;
@@ -320,11 +320,14 @@ it("does not let a hung probe hold other targets", () => {
 });
 
 it("bounds the state of targets, and keeps that of running ones", () => {
-  const { admission, breaker, start, quotas } = given({ hook: fansOut });
+  const { admission, suspensions, start, quotas } = given({ hook: fansOut });
   const state = admission.stateOf("hook");
   start("hook", "hung");
   quotas("hook", names(3 * MAX_TARGETS));
-  for (const target of names(MAX_TARGETS + 5)) (state.targetBreaker ??= breaker.sibling()).suspend(target, 10);
+  for (const target of names(MAX_TARGETS + 5)) (state.targetSuspensions ??= suspensions.sibling()).suspend(target, 10);
   assert.ok(state.targets!.size <= MAX_TARGETS);
-  assert.deepEqual([state.targetBreaker!.suspended().length, state.targets!.peek("hung").running], [MAX_TARGETS, 8]);
+  assert.deepEqual([state.targetSuspensions!.suspended().length, state.targets!.peek("hung").running], [
+    MAX_TARGETS,
+    8,
+  ]);
 });

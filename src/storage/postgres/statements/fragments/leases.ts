@@ -74,7 +74,9 @@ export function newFence(
   claim: { worker: string; now: string; hasLapsed: string; mayReserve?: string },
 ): string {
   const { worker, now, hasLapsed, mayReserve = "true" } = claim;
-  const reserves = `${hasLapsed} and ${mayReserve} and ${now} = statement_timestamp() and ${row}.claimed_at < ${now}`;
+  // A test that supplies a clock therefore skips the two-step takeover. Only tests on the database's clock cover it.
+  const usesDatabaseClock = `${now} = statement_timestamp()`;
+  const reserves = `${hasLapsed} and ${mayReserve} and ${usesDatabaseClock} and ${row}.claimed_at < ${now}`;
   const unlessReserved = (column: string, value: string): string =>
     `${column} = case when ${reserves} then ${row}.${column} else ${value} end`;
   return `${unlessReserved("claimed_by", worker)},
