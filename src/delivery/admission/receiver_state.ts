@@ -3,6 +3,9 @@ import { circuitOf, type Suspensions } from "../breaker/suspensions.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 
+/** A success gives one slot back, so a publisher slows down only while over a third of its requests are refused. */
+const SLOTS_PER_REFUSAL = 2;
+
 /** A receiver's place in the round-robin of claims. */
 export interface Turn {
   /** The sequence number of its latest start. The receiver with the lowest is next. */
@@ -94,6 +97,20 @@ export class ReceiverState extends Share {
   /** The row's circuit in `targetSuspensions`. Old rows may have a target although the receiver no longer has any. */
   targetOf({ target }: { readonly target: string }): string {
     return this.hasTargets ? target : "";
+  }
+
+  /**
+   * Lowers how many requests a publisher, or one of its targets, sends at once. Otherwise each successful probe would
+   * be followed by a whole `batch`, of which a rate limiter refuses most.
+   */
+  onRefused(target: string): void {
+    const sender = this.targets?.get(target) ?? this;
+    sender.throttledCap = Math.max(1, Math.min(sender.throttledCap, this.pool.size) - SLOTS_PER_REFUSAL);
+  }
+
+  /** Gives back one of the slots that refusals have taken. */
+  onAccepted(target: string): void {
+    (this.targets?.get(target) ?? this).throttledCap++;
   }
 
   get lastStart(): number {

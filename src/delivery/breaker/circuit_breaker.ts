@@ -4,7 +4,7 @@
  *
  * A deferral (`RetryAfter` with `counts: false`) or a broker's outage opens a circuit at once. Nothing on that circuit
  * starts for a time, and then a single delivery does: the probe. If it gets through, the circuit closes
- * (`Suspensions`).
+ * (`Suspensions`). A publisher that was refused then sends fewer at once (`ReceiverState.onRefused`).
  *
  * A handler's ordinary error may be an outage or a bad event. It counts here only with the option `circuitBreaker`:
  *
@@ -18,6 +18,7 @@ import type { Core } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import {
   blameForHandlerError,
+  isBareRefusal,
   isDestinationUnavailable,
   isOrdinaryError,
   isRequestedRetry,
@@ -90,6 +91,9 @@ export class CircuitBreaker {
   onExecuted(attempt: Attempt): void {
     this.#assignBlame(attempt);
     const { outcome, delivery } = attempt;
+    if (outcome?.kind === "succeeded" && attempt.receiver!.policy.publishes) {
+      this.#admission.stateOf(delivery.receiverKey).onAccepted(delivery.target);
+    }
     if (!this.#suspensions || outcome?.kind !== "failed") return;
     const retry = retryContextOf(this.#core, attempt);
     const isUnavailable = attempt.isSpared
@@ -98,6 +102,8 @@ export class CircuitBreaker {
     if (!isUnavailable && suspensionMs(outcome, retry) === undefined) return;
     const state = this.#admission.stateOf(delivery.receiverKey);
     const { publishes, circuitBreaker } = state.receiver!.policy;
+    const isRefused = !isUnavailable || unavailabilityOf(outcome.error, retry) === "throttled";
+    if (publishes && isRefused) state.onRefused(delivery.target);
     // With either option, each target is a separate destination. A receiver without targets has the one target "".
     const isOfTarget = (state.hasTargets && publishes) || (circuitBreaker && isUnavailable) ||
       (isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true);
@@ -203,9 +209,14 @@ export class CircuitBreaker {
     const retry = retryContextOf(this.#core, attempt);
     const requestedMs = suspensionMs(outcome, retry);
     if (requestedMs !== undefined) {
-      const isWaiting = attempt.settlement?.kind === "deferredUntil";
-      if (isWaiting) this.deferrals.add(attempt.delivery.fence.id, suspensions, circuit, requestedMs);
-      return suspensions.suspend(circuit, requestedMs, receiverKey);
+      let ms = requestedMs;
+      if (isBareRefusal(outcome.error)) ms = suspensions.backOff(circuit, requestedMs, receiverKey);
+      else suspensions.suspend(circuit, requestedMs, receiverKey);
+      if (attempt.settlement?.kind === "deferredUntil") {
+        // An ordered delivery may come due before the suspension ends, which must not look like an operator's retry.
+        this.deferrals.add(delivery.fence.id, suspensions, circuit, Math.min(ms, attempt.settlement.delayMs));
+      }
+      return;
     }
     const cause = unavailabilityOf(outcome.error, retry);
     const unavailability = { receiverKey, cause, isRetry: !isFirstTry(delivery) };

@@ -1,4 +1,5 @@
 import type { Receiver } from "../../declaration/receiver.ts";
+import { refusalWaitMs } from "../../retry/backoff.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { blameFor, type FailureCause } from "../../util/failure_policy.ts";
 import { MAX_TARGETS } from "./destination.ts";
@@ -8,8 +9,8 @@ const MAX_OUTAGE_WAIT_MS = 30_000;
 /** A handler's errors may be a run of bad events, and a good one behind them waits for the next probe. */
 const MAX_HANDLER_ERROR_WAIT_MS = 5_000;
 /**
- * Each outage doubles the wait. An ambiguous failure, such as a timeout, may instead be due to one bad event. It takes
- * eight of those to double the wait, so that a series of bad events does not hold up the next good one for long.
+ * Each outage doubles the wait. An ambiguous failure, such as a timeout or a refusal, may instead be due to one bad
+ * event. It takes eight of those to double the wait, so that bad events do not hold up the next good one for long.
  */
 const AMBIGUOUS_WEIGHT = 1 / 8;
 /** After this long, another receiver or target may start a second probe, in case the first one is merely slow. */
@@ -69,7 +70,7 @@ export function circuitOf({ key, policy }: Receiver): string {
  * together: those of a lane, a receiver or a target. It is in one of three states:
  *
  * - Closed: it has no `Suspension`, and deliveries start freely.
- * - Open: after `suspend` (a receiver asked for a delay) or `trip` (an outage), nothing starts for a time.
+ * - Open: after `suspend` (a requested delay), `backOff` (a refusal) or `trip` (an outage), nothing starts for a time.
  * - Half-open: that time is over, and one trial delivery, the probe, may start. If it gets through, the circuit closes.
  *   Otherwise it opens again.
  *
@@ -93,6 +94,22 @@ export class Suspensions {
   suspend(circuit: string, ms: number, receiverKey?: string): void {
     const suspension = this.#open(circuit, receiverKey);
     suspension.until = Math.max(suspension.until, this.#now() + ms);
+  }
+
+  /**
+   * Suspends a circuit after a refusal that names no delay: briefly at first, and for longer after each refused probe,
+   * up to `maxMs`. Further refusals during one wait do not lengthen it.
+   *
+   * @returns the milliseconds until the wait ends
+   */
+  backOff(circuit: string, maxMs: number, receiverKey?: string): number {
+    const suspension = this.#open(circuit, receiverKey);
+    const now = this.#now();
+    if (suspension.until <= now) {
+      suspension.until = now + refusalWaitMs(suspension.doublings, maxMs);
+      suspension.doublings += AMBIGUOUS_WEIGHT;
+    }
+    return suspension.until - now;
   }
 
   /** Lets a probe through now. The circuit resumes only if the destination has recovered. */
