@@ -98,6 +98,7 @@ export class ClaimLoop {
       cursors: this.#cursors,
       suspensions: new Suspensions(() => core.clock.monotonic()),
       isFair: this.#mayOverlap,
+      runsUntilStopped: options.passes === Infinity,
       awaitRepairUntil: options.signal,
       onClaimable: () => this.#alarm.ring(),
       handOver: {

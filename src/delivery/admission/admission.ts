@@ -21,6 +21,8 @@ export interface AdmissionOptions {
   readonly claimsInDueOrder: boolean;
   /** Whether receivers and targets get equal shares of contended slots. Default false: the oldest delivery is next. */
   readonly isFair?: boolean;
+  /** Whether another claim always follows, as in a relay without `passes`. Default false. */
+  readonly runsUntilStopped?: boolean;
   /** The most slots kept free for idle receivers, one for each. Default 0, which also reserves none for targets. */
   readonly reservedSlots?: number;
   /** The receivers for which claims are planned. Default: none. */
