@@ -162,7 +162,9 @@ export class TargetClaims {
     const takenBy = Map.groupBy(taken, ({ target }) => target);
     const allocate = (capOf: (target: string) => number = () => Infinity): Map<string, number> =>
       planTargets(admission, state, targets, limit, (target) => capOf(target) - (takenBy.get(target)?.length ?? 0));
-    return await limiter?.targetQuotas(key, targets, allocate) ?? { quotas: allocate(), lapsed: [] };
+    const allocated = await limiter?.targetQuotas(key, targets, allocate) ?? { quotas: allocate(), lapsed: [] };
+    state.targets.onPlanned(targets, allocated.quotas);
+    return allocated;
   }
 
   async #claimLapsed({ receiver }: TargetFinder, deliveryIds: readonly string[]): Promise<ClaimedDelivery[]> {
