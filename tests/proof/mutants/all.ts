@@ -8,6 +8,7 @@ import { mysqlMutants } from "./mysql.ts";
 import { mysqlFaultMutants } from "./mysql_faults.ts";
 import { mysqlOperationMutants } from "./mysql_operations.ts";
 import { mysqlTransactionMutants } from "./mysql_transactions.ts";
+import { partnerMutants } from "./partners.ts";
 import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...circuitBreakerMutants,
   ...connectionMutants,
   ...limitMutants,
+  ...partnerMutants,
   ...pauseMutants,
   ...previewMutants,
   ...progressMutants,

@@ -8,6 +8,20 @@ export const circuitBreakerMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/breaker/outage_detector.ts", CASES, [
     ["a breaker weighs earlier failures", "EARLIER_FAILURE = 3", "EARLIER_FAILURE = 0", "with its uncommitted"],
     ["a breaker also probes the oldest", "PROBE_INTERVAL = 3", "PROBE_INTERVAL = Infinity", "in case the newest are"],
+    ["a breaker forgets an ended outage", "window.failedProbes > 0", "false", "each of several outages"],
+  ]),
+  ...mutantsOf("src/delivery/breaker/recent_deliveries.ts", CASES, [
+    ["a breaker spares only over a third", "> MIN_FAILING_SHARE", ">= MIN_FAILING_SHARE", "only a third of the newest"],
+    ["a breaker spares under a half", "SHARE = 1 / 3", "SHARE = 1 / 2", "among the newest 14"],
+    ["a breaker sees a recovery", "successesInARow >=", "successesInARow >", "after 20 successes"],
+  ]),
+  ...mutantsOf("src/delivery/breaker/circuit_breaker.ts", COMPARISON, [
+    [
+      "a breaker suspends no healthy target",
+      "(circuitBreaker && isUnavailable)",
+      "(circuitBreaker && isUnavailable && !state.hasTargets)",
+      "targets",
+    ],
   ]),
   ...mutantsOf("src/delivery/breaker/breaker_claims.ts", CASES, [
     ["a breaker probes the newest", "forProbes.size === 0", "true", "newest due deliveries"],
@@ -23,6 +37,7 @@ export const circuitBreakerMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sql/destinations.ts", CASES, [
     ["a breaker probes only due rows", "and ${availableAt} <= ${db.clock(now)}", "", "newest due deliveries"],
     ["a breaker probes only heads of keys", "due.order_key is null or", "true or", "keeps the order of its key"],
+    ["a breaker reads one target's successes", "and target = ${destination.target}", "", "another target's successes"],
   ]),
   ...mutantsOf("src/retry/decide_settlement.ts", COMPARISON, [
     ["a breaker spares last attempts", "(isLast && isDegraded)", "false", "the same traffic"],

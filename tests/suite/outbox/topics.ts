@@ -53,6 +53,9 @@ import { rejectedOutcomeCases } from "./delivery/rejected_outcomes.ts";
 import { outsideCases } from "./firing/outside.ts";
 import { ownTransactionCases } from "./firing/own_transaction.ts";
 import { breakerProbeCases } from "./retry/breaker_probes.ts";
+import { throttlingCases } from "./publishing/throttling.ts";
+import { downTargetCases } from "./delivery/down_targets.ts";
+import { batchPerTargetCases } from "./delivery/batch_per_target.ts";
 import { pauseCases } from "./delivery/circuit_breaker.ts";
 import { payloadCases } from "./firing/payloads.ts";
 import { pruneCases, sweepCases } from "./operations/prune.ts";
@@ -187,6 +190,9 @@ export const topics: Readonly<Record<string, Cases>> = {
   "control errors": thrownCases,
   deferrals: deferralCases,
   pauses: pauseCases,
+  "throttled endpoints": throttlingCases,
+  "down targets": downTargetCases,
+  "a batch for each target": batchPerTargetCases,
   circuitBreaker: partnerOutageCases,
   "circuitBreaker's probes": breakerProbeCases,
   lanes: laneCases,

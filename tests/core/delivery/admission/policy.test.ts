@@ -5,7 +5,7 @@ import { Admission, type AdmissionOptions } from "../../../../src/delivery/admis
 import { Suspensions } from "../../../../src/delivery/breaker/suspensions.ts";
 import { hasSlotFor, holdOf, nextToStart, planClaims, planTargets } from "../../../../src/delivery/admission/policy.ts";
 import { Rotation } from "../../../../src/delivery/admission/receiver_state.ts";
-import { type TargetState } from "../../../../src/delivery/admission/target_shares.ts";
+import type { CallResult, TargetState } from "../../../../src/delivery/admission/target_shares.ts";
 import { MAX_TARGETS } from "../../../../src/delivery/breaker/destination.ts";
 
 const Happened = event<object>("admission.happened");
@@ -48,12 +48,12 @@ function given(declared: Record<string, ReceiverOptions>, options: Partial<Admis
   /** Starts up to `most` deliveries, and returns the functions that end them. */
   const start = (key: string, name = "", most = Infinity) => {
     const state = admission.stateOf(key);
-    const ends: (() => void)[] = [];
+    const ends: ((result?: CallResult) => void)[] = [];
     while (ends.length < most && !hold(key, name)) {
       admission.onStarted(state, name, state.targets?.get(name));
       state.pool.acquire(state);
       const slot = state.targets?.acquire(state.targets.get(name));
-      ends.push(() => (state.pool.release(state), state.targets?.release(slot!)));
+      ends.push((result) => (state.pool.release(state), state.targets?.release(slot!, result)));
     }
     return ends;
   };
@@ -62,11 +62,11 @@ function given(declared: Record<string, ReceiverOptions>, options: Partial<Admis
     return Object.fromEntries(planTargets(admission, admission.stateOf(key), targets, limit));
   };
   /** Runs one delivery of each target for the given time. */
-  const run = (key: string, targets: string[], ms: number) => {
+  const run = (key: string, targets: string[], ms: number, result?: CallResult) => {
     for (const target of targets) {
       const [end] = start(key, target, 1);
       clock.now += ms;
-      end!();
+      end!(result);
     }
   };
   return { admission, clock, suspensions, plan, hold, start, quotas, run };
@@ -85,6 +85,62 @@ it("names the rule that holds a delivery", () => {
   );
   start("idle");
   assert.equal(hold("idle"), "slots");
+});
+
+it("does not blame a concurrency limit for a destination's refusals", () => {
+  const { admission, hold, start } = given({ hooks: fansOut, bus: {} });
+  for (const [key, target] of [["hooks", "acme"], ["bus", ""]] as const) {
+    for (let i = 0; i < 4; i++) admission.stateOf(key).onRefused(target);
+    assert.equal(start(key, target).length, 2);
+    assert.equal(hold(key, target), "suspended");
+  }
+  assert.equal(hold("hooks", "globex"), undefined);
+});
+
+/** Ten targets that fail slowly and ten that fail fast, each after two failed calls. */
+function givenDownTargets(options: Partial<AdmissionOptions> = {}) {
+  const policy = given({ hooks: fansOut }, options);
+  const [hung, refusing] = [names(10), names(20).slice(10)];
+  policy.run("hooks", [...hung, ...hung], 2_000, "failed");
+  policy.run("hooks", [...refusing, ...refusing], 200, "unavailable");
+  const granted = (targets: string[]) => Object.keys(policy.quotas("hooks", targets)).length;
+  return { ...policy, hung, refusing, granted, targets: policy.admission.stateOf("hooks").targets! };
+}
+
+it("caps each kind of down target, but only while a working one needs slots", () => {
+  const { admission, clock, hung, refusing, granted } = givenDownTargets();
+  assert.deepEqual([granted(hung), granted(refusing)], [8, 10]);
+  admission.onTargetSkipped(admission.stateOf("hooks"), "working");
+  assert.deepEqual([granted(hung), granted(refusing), granted([...hung, ...refusing])], [3, 3, 6]);
+  clock.now += 5_000;
+  admission.onTargetSkipped(admission.stateOf("hooks"), hung[0]!);
+  assert.equal(granted(hung), 8);
+});
+
+it("names the cap on down targets, so that their wait is not taken for a stall", () => {
+  const { targets, hung, start, hold } = givenDownTargets();
+  targets.onPlanned(["working"], new Map());
+  const ends = hung.flatMap((name) => start("hooks", name, 1));
+  assert.deepEqual([ends.length, hold("hooks", hung[9]), hold("hooks", "working")], [3, "reserved", undefined]);
+  ends[0]!();
+  assert.equal(hold("hooks", hung[9]), undefined);
+});
+
+it("does not cap down targets without reserved slots", () => {
+  const { targets, hung, granted } = givenDownTargets({ reservedSlots: 0 });
+  targets.onPlanned(["working"], new Map());
+  assert.equal(granted(hung), 10);
+});
+
+it("counts a target as down only after two failed calls in turn", () => {
+  const { targets, hung, start, run, clock } = givenDownTargets();
+  const ends = start("hooks", "one blip", 3);
+  clock.now += 2_000;
+  for (const end of ends) end("unavailable");
+  run("hooks", ["bad events", "bad events"], 10, "failed");
+  run("hooks", [hung[0]!], 10);
+  run("hooks", [hung[0]!], 2_000, "failed");
+  assert.deepEqual(["one blip", "bad events", ...hung].filter((name) => targets.peek(name).down), hung.slice(1));
 });
 
 it("keeps an equal share for a backlogged receiver until a claim finds no rows", () => {

@@ -1,0 +1,55 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const CASES = "tests/core/outbox/virtual_time.test.ts";
+const POLICY = "tests/core/delivery/admission/policy.test.ts";
+
+/** The rules that keep a throttled or hung partner from holding up healthy work. */
+export const partnerMutants: readonly Mutant[] = [
+  ...mutantsOf("src/brokers/webhook/protocol.ts", CASES, [
+    ["a bare refusal suspends briefly", "return pauses && seconds === undefined", "return false", "a burst drains"],
+    ["Retry-After is not shortened", "return pauses && seconds === undefined", "return pauses", "obeyed in full"],
+  ]),
+  ...mutantsOf("src/delivery/breaker/suspensions.ts", CASES, [
+    ["refused probes back off", "suspension.doublings += AMBIGUOUS_WEIGHT;", "", "probed twice a minute"],
+    ["refusals in one wait count once", "suspension.until <= now", "true", "always refused do not hold up"],
+  ]),
+  ...mutantsOf("src/retry/decide_settlement.ts", CASES, [
+    ["a refused key waits briefly", "context.isOrdered &&", "false &&", "an ordered key follows a rate limit"],
+    ["a refused message is not the probe", "context.isOrdered &&", "", "always refused do not hold up"],
+    ["a refused key backs off", " && !isBareRefusal(outcome.error)", "", "always refused backs off"],
+  ]),
+  ...mutantsOf("src/delivery/breaker/circuit_breaker.ts", CASES, [
+    ["a throttling broker gets fewer", '=== "throttled"', "=== null", "a broker that reports throttling"],
+  ]),
+  ...mutantsOf("src/delivery/admission/receiver_state.ts", CASES, [
+    ["refusals take slots", "PER_REFUSAL = 2", "PER_REFUSAL = 0", "a publisher sends fewer at once"],
+    ["successes return slots", ".throttledCap++", "", "a publisher sends fewer at once"],
+  ]),
+  ...mutantsOf("src/delivery/admission/down_target_cap.ts", POLICY, [
+    ["down targets are capped", "DOWN_SHARE = 0.3", "DOWN_SHARE = 1", "a slow endpoint keeps up", CASES],
+    ["the cap on down targets ends", "this.#now() - this.#neededAt >= CAP_MS", "false", "caps each kind"],
+    ["a down target returns its slot", "this.#held[kind]--;", "", "names the cap"],
+  ]),
+  ...mutantsOf("src/delivery/admission/target_shares.ts", CASES, [
+    ["a target's refusals cap it", "Math.min(this.#cap, throttledCap)", "this.#cap", "a target is sent fewer"],
+    ["a slow target keeps the cap on", "isSlow && !down", "false", "an ordered key keeps up"],
+    ["slow errors make a target down", '"failed" ? isSlow', '"failed" ? false', "answer slowly with errors"],
+    ["one blip makes no target down", "since >= target.failingSince", "true", "two failed calls in turn", POLICY],
+    [
+      "the cap on down targets is named",
+      "target.down && this.#roomForDown",
+      "false && this.#roomForDown",
+      "names the cap",
+      POLICY,
+    ],
+  ]),
+  ...mutantsOf("src/delivery/scheduler/scheduler.ts", CASES, [
+    ["failed probes make a target down", 'return "unavailable"', 'return "failed"', "beside open circuits"],
+  ]),
+  ...mutantsOf("src/delivery/admission/policy.ts", CASES, [
+    ["one slot skips a throttled target", " || state.targets!.hasThrottledTarget", "", "does not hide others"],
+    ["one slot claims whole batches", "runsUntilStopped && hasBatchPerTarget", "false", "claim whole batches"],
+    ["a single pass claims every target", "runsUntilStopped && ", "", "more targets than it has slots"],
+    ["batches queue for the only slot", "!isFair || mayQueue", "mayQueue", "a turn at the only slot"],
+  ]),
+];

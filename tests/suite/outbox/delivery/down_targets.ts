@@ -1,0 +1,103 @@
+/** One working target beside three times as many down ones as there are slots. */
+import assert from "node:assert/strict";
+import { event, publish, type Receiver, receiver, type ReceiverOptions, RetryAfter } from "../../../../mod.ts";
+import { unavailable } from "../../../../src/brokers/shared/errors.ts";
+import { takeTime } from "../../../support/wait_for.ts";
+import { type Cases, type Given, upTo } from "../given.ts";
+import { aboutTime, each } from "../timing.ts";
+
+const Sent = event<{ to: string }>("sent", { key: () => "account" });
+const OPTIONS = {
+  targets: (payload: unknown) => [(payload as { to: string }).to],
+  maxAttempts: 100,
+  giveUpAfter: { days: 1 },
+  backoff: { base: { seconds: 1 }, cap: { seconds: 1 } },
+};
+const EVENTS = 25;
+
+type Declare = (call: (target: string) => Promise<void>) => Receiver;
+
+const asReceiver = (options: ReceiverOptions = {}): Declare => (call) =>
+  receiver(Sent, "crm", ({ to }) => call(to), { ...OPTIONS, ...options });
+
+const inBatches = (options: ReceiverOptions): Declare => (call) =>
+  receiver(Sent, "crm", async (all, ctx) => {
+    await Promise.all(all.map(({ to }, index) => call(to).catch((error) => ctx.fail(index, error))));
+  }, { ...OPTIONS, ...options, batch: { max: 10 } });
+
+const asPublisher = (ordered: boolean): Declare => (call) => {
+  const broker = { name: "hooks", sendsToTargets: true, send: ({ target }: { target?: string }) => call(target!) };
+  return publish(broker, Sent, { ...OPTIONS, batch: 10, ordered });
+};
+
+interface Scenario {
+  /** How long a call to a down target takes, and how it fails. */
+  readonly failMs?: number;
+  readonly error?: Error;
+  /** How long a call to the working target takes. It gets events only slightly less often. */
+  readonly workMs?: number;
+  /** Whether another relay has already tried the down targets. */
+  readonly restarts?: boolean;
+}
+
+const HUNG = { error: unavailable("hooks", "noReply", "no answer") };
+const FAST = { failMs: 900, workMs: 400 };
+
+async function assertKeepsUp(given: Given, declare: Declare, scenario: Scenario = {}) {
+  const { failMs = 10_000, error = new Error("500"), workMs = 1_200, restarts } = scenario;
+  const accepted: string[] = [];
+  let isDown = true;
+  const call = async (target: string) => {
+    const fails = isDown && target !== "working";
+    await takeTime(fails ? failMs : workMs);
+    if (fails) throw error;
+    accepted.push(target);
+  };
+  const open = () => given.outbox([declare(call)], { settings: { wake: "poll" } });
+  const outbox = open();
+  await given.fire(outbox, ...upTo(60).map((n) => Sent({ to: `down ${n % 30}` })));
+  if (restarts) {
+    await using _ = await given.relay(open());
+    await takeTime(50_000);
+  }
+  await using _ = await given.relay(outbox, { concurrency: 10 });
+  await takeTime(Math.max(12 * failMs, 20_000));
+  for (const _ of upTo(EVENTS)) {
+    await given.fire(outbox, Sent({ to: "working" }));
+    await takeTime(1.5 * workMs);
+  }
+  await takeTime(3_000);
+  assert.equal(accepted.length, EVENTS);
+
+  isDown = false;
+  await takeTime(45_000);
+  assert.equal(accepted.length, EVENTS + 60);
+}
+
+export const downTargetCases: Cases = each(aboutTime, {
+  "a slow endpoint keeps up beside hung ones": (given) => assertKeepsUp(given, asPublisher(false), HUNG),
+
+  "an ordered key keeps up beside hung endpoints": (given) => assertKeepsUp(given, asPublisher(true), HUNG),
+
+  "an endpoint keeps up after a restart, when the hung ones have only retries": (given) =>
+    assertKeepsUp(given, asPublisher(true), { ...HUNG, restarts: true }),
+
+  "an endpoint keeps up beside ones that answer slowly with errors": (given) =>
+    assertKeepsUp(given, asPublisher(false)),
+
+  "a receiver's target keeps up beside ones that time out": (given) =>
+    assertKeepsUp(given, asReceiver({ timeout: { seconds: 9 } })),
+
+  "a batch receiver's target keeps up beside ones that time out": (given) =>
+    assertKeepsUp(given, inBatches({ timeout: { seconds: 9 } })),
+
+  "a target keeps up beside ones that ask for a pause": (given) => {
+    const error = new RetryAfter({ milliseconds: 500 }, { counts: false, pauses: "target" });
+    return assertKeepsUp(given, asReceiver(), { ...FAST, error });
+  },
+
+  "a target keeps up beside open circuits": (given) => assertKeepsUp(given, asReceiver({ circuitBreaker: true }), FAST),
+
+  "a batch receiver's target keeps up beside open circuits": (given) =>
+    assertKeepsUp(given, inBatches({ circuitBreaker: true }), FAST),
+});
