@@ -120,6 +120,40 @@ export function ledger(storage: Storage, work: (entry: Order) => void = () => {}
   return createOutbox({ storage, receivers, app: "ledger", settings: { prune: false, retention: { days: 20_000 } } });
 }
 
+export const ParcelSent = event("parcel.sent", { schema });
+export const ParcelLost = event("parcel.lost", { schema });
+export const ParcelReturned = event("parcel.returned", { schema });
+
+const depotReceivers = {
+  label: receiver(ParcelSent, "controlled.label", () => {}),
+  track: receiver(ParcelSent, "controlled.track", () => {}),
+  archive: receiver(ParcelSent, "controlled.archive", () => {}),
+  notify: receiver(ParcelSent, "controlled.notify", () => {}, { targets: () => ["eu"] }),
+  customs: receiver(ParcelSent, "controlled.customs", () => {}, { targets: () => [] }),
+  search: receiver(ParcelLost, "controlled.search", () => {}),
+  restock: receiver(ParcelReturned, "controlled.restock", () => {}),
+};
+
+/**
+ * One process of an eighth application, with the missed events and differing workers of 0.7.0. It keeps events for 55
+ * years, and by default lists every receiver of `ParcelSent`.
+ */
+export function depot(
+  storage: Storage,
+  names: readonly (keyof typeof depotReceivers)[] = ["label", "track", "archive", "notify", "customs"],
+  { keepSettled = true }: { keepSettled?: boolean } = {},
+): Outbox {
+  const receivers = names.map((name) => depotReceivers[name]);
+  const settings = { prune: false, retention: { days: 20_000 }, keepSettled };
+  return createOutbox({ storage, receivers, app: "depot", settings });
+}
+
+/** A ninth application, which shares two events with the eighth and keeps them for a day. */
+export function insurer(storage: Storage): Outbox {
+  const receivers = [receiver([ParcelLost, ParcelReturned], "controlled.insure", () => {})];
+  return createOutbox({ storage, receivers, app: "insurer", settings: { prune: false, retention: { days: 1 } } });
+}
+
 /** A consumer that ranks messages by order id. */
 export function billing(outbox: Outbox, work: (order: Order, ctx: ConsumerContext) => void = () => {}): Consumer {
   return consumer("billing", {

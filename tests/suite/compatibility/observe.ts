@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { catalogue, deadDeliveries, fire, listEvents, receiveMessage, runRelay } from "@owed/outbox";
+import { catalogue, deadDeliveries, fire, listEvents, receiveMessage, runConsumer, runRelay } from "@owed/outbox";
 import { createDashboard } from "@owed/outbox/dashboard";
 import { createHealthApp, type HealthApp } from "@owed/outbox/http";
 import { temporaryFile } from "../../support/databases.ts";
@@ -259,6 +259,13 @@ export async function observeHttp(release: Release): Promise<Observations> {
   } finally {
     stop.abort();
     await running;
+  }
+  if (isSince(release, "0.7.0")) {
+    const broker = { name: "down", run: () => Promise.reject(new Error("the broker is down")) };
+    await assert.rejects(runConsumer(app.billing(outbox), broker), /the broker is down/);
+    for (const path of ["/livez", "/readyz"]) {
+      observed[`after a broker's error: GET ${path}`] = await answerOf(http, "GET", path, false);
+    }
   }
   if (isSince(release, "0.6.0")) {
     await assert.rejects(runRelay(outbox, { concurrency: 0 }), RangeError);

@@ -5,6 +5,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createConnection, escape, type SqlValue } from "mysql2/promise";
 import {
   attributed,
+  backfill,
   cancelDeliveries,
   deliverOne,
   deliverPending,
@@ -12,6 +13,7 @@ import {
   dismissDeliveries,
   erase,
   fire,
+  type Outbox,
   pause,
   PermanentFailure,
   pruneEvents,
@@ -23,15 +25,20 @@ import {
 import { inProcessBroker } from "@owed/outbox/testing";
 import { coreOf } from "../../../src/core.ts";
 import { instantOf } from "../../../src/util/instant.ts";
+import { staleStatement } from "../../support/database_errors.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { backgroundWork } from "../../support/relay.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 import * as app from "./app.ts";
 import { execute, openStorage } from "./databases.ts";
 import { entryPoints } from "./entry_points.ts";
 import { observeCli, observeHttp } from "./observe.ts";
 import { recordingUrl, releases } from "./releases.ts";
 import { recordTypes } from "./type_shapes.ts";
+
+/** The lease of the delivery that holds up an erasure. */
+const RUNNING_LEASE_MS = 3_000;
 
 const release = releases.at(-1)!;
 mkdirSync(recordingUrl(release, ""), { recursive: true });
@@ -88,6 +95,8 @@ async function populate(storage: Storage): Promise<void> {
   // Before the erasure below, which pruning must not finish.
   await populateOffers(storage);
   await populateLedger(storage);
+  await populateSharedEvents(storage);
+  await populateMissedEvents(storage);
 
   await using tenants = app.tenants(storage, () => failAs("dead"));
   for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
@@ -108,7 +117,7 @@ async function populate(storage: Storage): Promise<void> {
   await register(2);
   await storage.claim({
     worker: "old-relay",
-    receivers: [{ key: "controlled.welcome", leaseMs: 3_000 }],
+    receivers: [{ key: "controlled.welcome", leaseMs: RUNNING_LEASE_MS }],
     limit: 1,
   });
   assert.equal((await erase(tenants, { key: "user-2" })).running, 1);
@@ -156,6 +165,47 @@ async function populateLedger(storage: Storage): Promise<void> {
   );
 }
 
+/** Runs a pass, and waits for its declarations and its search for missed events. */
+async function runPass(outbox: Outbox): Promise<void> {
+  await deliverPending(outbox, { workerId: "old-relay" });
+  await backgroundWork(outbox);
+}
+
+/** Fires an event, and waits for the declarations. It gets a millisecond to itself, which is a gap's resolution. */
+async function fireParcel(outbox: Outbox, parcel: Parameters<typeof fire>[1]): Promise<void> {
+  await takeTime(5);
+  await outbox.transaction((tx) => fire(tx, parcel));
+  await backgroundWork(outbox);
+  await takeTime(5);
+}
+
+/** Leaves an event that the depot only fires, and one that it only delivers. Later processes replace both profiles. */
+async function populateSharedEvents(storage: Storage): Promise<void> {
+  const insurer = app.insurer(storage);
+  await fireParcel(insurer, app.ParcelReturned({ id: 1, note: "" }));
+  await runPass(insurer);
+  await runPass(app.depot(storage, ["restock"]));
+  const web = app.depot(storage, ["search"]);
+  await fireParcel(web, app.ParcelLost({ id: 1, note: "" }));
+  await cancelDeliveries(web, { receivers: ["controlled.search"], reason: "parcel found" });
+}
+
+/** Deploys four receivers while an old process fires. They miss parcels 2 and 3, and a saved search has seen only 2. */
+async function populateMissedEvents(storage: Storage): Promise<void> {
+  const parcel = (id: number) => app.ParcelSent({ id, note: "" });
+  const [oldWeb, worker] = [app.depot(storage, ["label"]), app.depot(storage)];
+  await fireParcel(oldWeb, parcel(1));
+  await runPass(app.depot(storage, ["archive"], { keepSettled: false }));
+  await runPass(worker);
+  await fireParcel(oldWeb, parcel(2));
+  // Only a new process searches at once.
+  await runPass(app.depot(storage));
+  await backfill(worker, "controlled.customs");
+  await fireParcel(oldWeb, parcel(3));
+  await fireParcel(app.depot(storage), parcel(4));
+  await runPass(worker);
+}
+
 /** Leaves two undelivered events with large integers: one that the intake accepted, and one from TypeScript. */
 async function fireLargeIntegers(url: string): Promise<void> {
   await using accounts = app.accounts(openStorage("postgres", url));
@@ -179,8 +229,13 @@ async function fireFromSql(url: string): Promise<void> {
 /** Runs a relay and a consumer on another database until each has written a heartbeat, which it removes on exit. */
 async function captureHeartbeats(): Promise<{ worker: string; report: string }[]> {
   await using file = temporaryFile();
-  await using outbox = app.tenants(openStorage("libsql", file.url));
+  await using outbox = app.tenants(openStorage("libsql", file.url), () => {
+    throw staleStatement();
+  });
   await outbox.storage.migrate();
+  // Gives the relay a stale statement to report.
+  await outbox.transaction((tx) => fire(tx, app.UserRegistered({ id: 1, note: "" })));
+  assert.deepEqual(await deliverPending(outbox, { now: app.SCHEDULED_FOR }), { failed: 1 });
   const stop = new AbortController();
   const running = Promise.all([
     runRelay(outbox, { signal: stop.signal, workerId: "old-relay" }),
@@ -237,6 +292,8 @@ for (const [name, url] of Object.entries(entryPoints)) {
   values[name] = Object.fromEntries(Object.entries(await import(url.href)).map(([key, value]) => [key, typeof value]));
 }
 writeJson("exports.json", values);
+// The tests will find every lease expired, and `erase` has another exit code until then.
+await takeTime(RUNNING_LEASE_MS);
 writeJson("cli.json", await observeCli(release));
 writeJson("http.json", await observeHttp(release));
 write("types.jsonl", recordTypes().map((entry) => `${JSON.stringify(entry)}\n`).join(""));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  checkOutbox,
   deadDeliveries,
   deliverOne,
   deliverPending,
@@ -9,9 +10,11 @@ import {
   erase,
   fire,
   listDeliveries,
+  listEvents,
   listPauses,
   listTargets,
   listWorkers,
+  type Outbox,
   pruneEvents,
   receiveMessage,
   reconcileMessages,
@@ -25,11 +28,17 @@ import {
   showMessage,
 } from "@owed/outbox";
 import { createHealthApp } from "@owed/outbox/http";
+import { backgroundWork } from "../../support/relay.ts";
 import * as app from "./app.ts";
 import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
 import { isSince, type Release } from "./releases.ts";
 
 const twice = (...rows: string[]) => [...rows, ...rows].sort();
+
+/** The texts of the findings with this id. */
+async function findingsOf(outbox: Outbox, id: string, now: Date): Promise<string[]> {
+  return (await checkOutbox(outbox, { now })).filter((one) => one.id === id).map(({ what, hint }) => `${what} ${hint}`);
+}
 
 export function describeStoredData(release: Release, backend: Backend): void {
   describe(`a ${backend} database of ${release}`, () => {
@@ -289,6 +298,60 @@ export function describeStoredData(release: Release, backend: Backend): void {
         assert.deepEqual(await remainingAt("2060-01-01"), ["cancelled", "dead"]);
         // Without the declarations, the retention would be unknown, and the dead delivery might block its key.
         assert.deepEqual(await remainingAt("2099-01-01"), []);
+      });
+    }
+
+    if (isSince(release, "0.7.0")) {
+      it("keeps the events that only a replaced profile declared, and names their application", async () => {
+        await using database = await releasedDatabase(release, backend);
+        await using outbox = app.insurer(openStorage(backend, database.url));
+        await outbox.storage.migrate();
+        const names = ["parcel.lost", "parcel.returned"];
+        const remainingAt = async (date: string) => {
+          await pruneEvents(outbox, { now: new Date(date) });
+          const pages = await Promise.all(names.map((name) => listEvents(outbox, { name })));
+          return pages.flatMap(({ events }) => events.map(({ name }) => name));
+        };
+        assert.deepEqual(await remainingAt("2060-01-01"), names);
+        assert.match((await findingsOf(outbox, "R004", new Date("2060-01-01"))).join("\n"), /depot.*parcel\.returned/);
+        assert.deepEqual(await remainingAt("2099-01-01"), []);
+      });
+
+      it("reports the events that its receivers missed, also after a new worker has listed them again", async () => {
+        await using database = await releasedDatabase(release, backend);
+        await using outbox = app.depot(openStorage(backend, database.url));
+        await outbox.storage.migrate();
+        // Missed events are reported for a week, and the stored database only gets older.
+        const [last] = (await listEvents(outbox, { name: "parcel.sent" })).events;
+        const now = new Date(last!.occurredAt.getTime() + 60_000);
+        const gaps = async () =>
+          (await findingsOf(outbox, "R005", now)).map((text) => ({
+            receiver: /--receiver ([\w.]+)/.exec(text)?.[1],
+            count: Number(/\d+/.exec(text)),
+            mayRepeat: text.includes("--allow-repeats"),
+          }));
+        // "controlled.customs" lacks deliveries too, but its backfill is recorded.
+        const expected = [
+          // One worker deletes its successes, and only the saved search still shows this gap.
+          { receiver: "controlled.archive", count: 1, mayRepeat: true },
+          // It has targets, so only the old process's route shows that the second event was missed.
+          { receiver: "controlled.notify", count: 2, mayRepeat: false },
+          // The event from before its listing does not count.
+          { receiver: "controlled.track", count: 2, mayRepeat: false },
+        ];
+        assert.deepEqual(await gaps(), expected);
+
+        // A listing whose text has changed would start again, and lose its gap.
+        assert.deepEqual(await deliverPending(outbox), {});
+        await backgroundWork(outbox);
+        assert.deepEqual(await gaps(), expected);
+      });
+
+      it("names the receiver whose statement its relay reported as stale", async () => {
+        await using database = await releasedDatabase(release, backend);
+        await using outbox = app.tenants(openStorage(backend, database.url));
+        await outbox.storage.migrate();
+        assert.match((await findingsOf(outbox, "W014", app.SCHEDULED_FOR)).join("\n"), /controlled\.welcome/);
       });
     }
 
