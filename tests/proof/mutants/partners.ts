@@ -1,6 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const CASES = "tests/core/outbox/virtual_time.test.ts";
+const SUSPENSIONS = "tests/core/delivery/breaker/suspensions.test.ts";
 const POLICY = "tests/core/delivery/admission/policy.test.ts";
 
 /** The rules that keep a throttled or hung partner from holding up healthy work. */
@@ -11,7 +12,7 @@ export const partnerMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/breaker/suspensions.ts", CASES, [
     ["refused probes back off", "suspension.doublings += AMBIGUOUS_WEIGHT;", "", "probed twice a minute"],
-    ["refusals in one wait count once", "suspension.until <= now", "true", "always refused do not hold up"],
+    ["refusals in one wait count once", "suspension.until <= now", "true", "of one wait once", SUSPENSIONS],
   ]),
   ...mutantsOf("src/retry/decide_settlement.ts", CASES, [
     ["a refused key waits briefly", "context.isOrdered &&", "false &&", "an ordered key follows a rate limit"],

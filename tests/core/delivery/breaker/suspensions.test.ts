@@ -19,6 +19,18 @@ describe("suspensions", () => {
     assert.equal(suspensions.nextEndMs, null);
   });
 
+  it("doubles the wait after eight refused probes, and counts the refusals of one wait once", () => {
+    const { clock, suspensions } = given();
+    const waits = Array.from({ length: 25 }, () => {
+      const ms = Math.round(suspensions.backOff("hooks", 500));
+      clock.now += 10;
+      assert.equal(Math.round(suspensions.backOff("hooks", 500)), ms - 10);
+      clock.now += ms;
+      return ms;
+    });
+    assert.deepEqual([waits[0], waits[8], waits[16], waits[24]], [100, 200, 400, 500]);
+  });
+
   it("pauses only the affected lane, until its exclusive end time", () => {
     const { clock, suspensions } = given();
     suspensions.suspend("mail", 50);

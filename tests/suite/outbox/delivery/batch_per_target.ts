@@ -28,10 +28,10 @@ export const batchPerTargetCases: Cases = each(aboutTime, {
 
   "batches get a turn at the only slot beside another receiver's backlog": async (given) => {
     const sizes: number[] = [];
-    const outbox = given.outbox([receiver(Mailed, "mail", () => takeTime(20)), syncToTenShops(sizes, 20)]);
+    const outbox = given.outbox([receiver(Mailed, "mail", () => takeTime(20)), syncToTenShops(sizes, 150)]);
     await given.fire(outbox, Changed({}), ...upTo(500).map(() => Mailed({})));
     await using _ = await given.relay(outbox, { concurrency: 1 });
-    await takeTime(5_000);
+    await takeTime(6_000);
     assert.equal(sizes.length, 10);
   },
 
