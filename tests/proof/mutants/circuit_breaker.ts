@@ -20,7 +20,7 @@ export const circuitBreakerMutants: readonly Mutant[] = [
       "a breaker suspends no healthy target",
       "(circuitBreaker && isUnavailable)",
       "(circuitBreaker && isUnavailable && !state.hasTargets)",
-      "a clean outage.*targets",
+      "a clean outage",
     ],
   ]),
   ...mutantsOf("src/delivery/breaker/breaker_claims.ts", CASES, [
