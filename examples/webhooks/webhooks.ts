@@ -36,7 +36,9 @@ export async function register(db: Client, customer: string, url: string): Promi
 export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {}): Receiver {
   const broker = customerWebhookBroker(async (id) => {
     const { rows: [row] } = await db.execute("select url, secret from endpoints where id = ? and enabled", [id]);
-    return row && { url: String(row.url), secret: String(row.secret) };
+    // Many servers do not parse the default type, application/cloudevents+json.
+    const headers = { "content-type": "application/json" };
+    return row && { url: String(row.url), secret: String(row.secret), headers };
   }, {
     // Compare the URL, because the customer may have just replaced it.
     onGone: ({ target, url }) => db.execute("update endpoints set enabled = 0 where id = ? and url = ?", [target, url]),

@@ -4,6 +4,7 @@ import { type Duration, positive } from "../../util/duration.ts";
 import { rejectUnknownOptions, requireCallable, requireName } from "../../util/validation.ts";
 import { unavailable } from "../shared/errors.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
+import { ContentTypes } from "./content_type.ts";
 import type { GuardedClient } from "./guarded_client.ts";
 import { parseEndpoint, responseError, signedHeaders } from "./protocol.ts";
 import { webhookKeys } from "./signature.ts";
@@ -14,7 +15,10 @@ export interface WebhookEndpoint {
   readonly url: string | URL;
   /** `whsec_` followed by 24 to 64 random bytes in base64. During rotation, list the new and old secrets. */
   readonly secret: string | readonly string[];
-  /** Additional request headers, such as `authorization`. */
+  /**
+   * Additional request headers, such as `authorization`. A JSON `content-type` replaces the default format's
+   * `application/cloudevents+json`, which many servers do not parse.
+   */
   readonly headers?: Readonly<Record<string, string>> | null | undefined;
 }
 
@@ -106,6 +110,7 @@ export function customerWebhookBroker(
   requireCallable(allowAddress, setup, "allowAddress");
   requireCallable(resolve, setup, "resolve");
   const timeoutMs = positive(timeout, "the timeout of a webhook");
+  const contentTypes = new ContentTypes(name);
   let client: GuardedClient | undefined;
   return {
     name,
@@ -122,11 +127,13 @@ export function customerWebhookBroker(
       if (!endpoint) throw new PermanentFailure(`Cannot ${action}: its target has no endpoint`);
       const givenUrl = String(endpoint.url);
       const url = parseEndpoint(givenUrl, action);
+      const own = endpointHeaders(endpoint, action);
+      const contentType = contentTypes.choose(message, own["content-type"]);
       const headers = {
         // Some firewalls reject requests without one.
         "user-agent": "owed",
-        ...endpointHeaders(endpoint, action),
-        ...signedHeaders(message, webhookKeys(endpoint.secret, action)),
+        ...own,
+        ...signedHeaders(message, webhookKeys(endpoint.secret, action), contentType),
       };
       if (client === undefined) {
         // Imported on first use, so that this entry point loads on runtimes without node:http.
@@ -158,6 +165,7 @@ export function customerWebhookBroker(
         label: "the endpoint",
         pauses: "target",
         maxWaitSeconds: MAX_WAIT_SECONDS,
+        onUnsupportedType: () => contentTypes.explainRefusal(message, contentType),
       });
     },
   };
