@@ -4,7 +4,7 @@ import type { IncomingMessage } from "./subscription.ts";
 export interface DecodedMessage {
   /** The value to upgrade, validate and pass to the handler. */
   readonly payload: unknown;
-  /** The id used for deduplication. Default: the broker's id, or the `webhook-id` header. */
+  /** The id used for deduplication. Default: the broker's id, or the `webhook-id` or `svix-id` header. */
   readonly id?: string | number | bigint | null | undefined;
   /** Selects the handler of a webhook. A broker's own topic takes precedence. */
   readonly topic?: string | undefined;

@@ -8,6 +8,7 @@ import { shareErrorClasses } from "../../util/copies.ts";
 
 /** Credential headers are dropped, because a parked message's headers are stored. */
 const CREDENTIAL_HEADERS: ReadonlySet<string> = new Set(["authorization", "proxy-authorization", "cookie"]);
+const SIGNATURE_FIELDS: readonly string[] = ["id", "timestamp", "signature"];
 
 /** Thrown by `verifyWebhook` for an unauthenticated or malformed request. */
 export class WebhookRefused extends Error {
@@ -34,6 +35,8 @@ export interface VerifyWebhookOptions {
 /**
  * Verifies a request from `webhookBroker` or another Standard Webhooks sender, and returns its message. Pass the
  * message to `receiveMessage`, which deduplicates it, and respond with 2xx after that resolves.
+ *
+ * Without the standard headers, it reads Svix's: `svix-id`, `svix-timestamp` and `svix-signature`.
  *
  * Binary-mode CloudEvents are rejected, because their unsigned attributes could be forged.
  *
@@ -73,9 +76,9 @@ export async function verifyWebhook(
   requireInteger(maxBytes, 1, Number.MAX_SAFE_INTEGER, "maxBytes of a webhook");
 
   const { headers } = request;
-  const id = headers.get("webhook-id");
-  const seconds = headers.get("webhook-timestamp");
-  const signature = headers.get("webhook-signature");
+  // Never mix the two sets, so that a `webhook-id` in the returned headers is always the one that was verified.
+  const prefix = SIGNATURE_FIELDS.some((field) => headers.has(`webhook-${field}`)) ? "webhook" : "svix";
+  const [id, seconds, signature] = SIGNATURE_FIELDS.map((field) => headers.get(`${prefix}-${field}`));
   if (!id || !seconds || !signature) throw new WebhookRefused(401, "it is not signed");
   if (!/^\d{1,12}$/.test(seconds) || Math.abs(Date.now() - Number(seconds) * 1000) > toleranceMs) {
     throw new WebhookRefused(401, "its timestamp is invalid or outside the tolerance");

@@ -256,6 +256,21 @@ describe("verifying a webhook", () => {
     );
   });
 
+  it("reads Svix's headers only if the standard ones are absent", async () => {
+    await using server = await hookServer();
+    await send(server.url);
+    const [one = assert.fail()] = server.hooked;
+    const svix = Object.fromEntries(
+      ["id", "timestamp", "signature"].map((field) => [`svix-${field}`, String(one.headers[`webhook-${field}`])]),
+    );
+    const verify = (changed = {}) => verifyWebhook(received({ ...one, headers: {} }, { ...svix, ...changed }), secret);
+    assert.equal((await verify()).id, message.id);
+    await assert.rejects(verify({ "svix-id": "another" }), refused(401, /its signature is wrong/));
+    await assert.rejects(verify({ "svix-timestamp": "1" }), refused(401, /outside the tolerance/));
+    await assert.rejects(verify({ "webhook-id": "another" }), refused(401, /it is not signed/));
+    assert.equal((await verifyWebhook(received(one, { ...svix, "svix-id": "another" }), secret)).id, message.id);
+  });
+
   it("accepts old requests if the tolerance allows", async () => {
     await using server = await hookServer();
     await send(server.url);

@@ -53,12 +53,12 @@ async function received(given: Given, sent: IncomingMessage, options: Partial<Co
   return seen[0]!;
 }
 
-function webhook(content: object): Promise<IncomingMessage> {
+function webhook(content: object, prefix = "webhook"): Promise<IncomingMessage> {
   const [body, now] = [JSON.stringify(content), new Date()];
   const headers = {
-    "webhook-id": "msg_1",
-    "webhook-timestamp": String(Math.floor(now.getTime() / 1000)),
-    "webhook-signature": new Webhook(SECRET).sign("msg_1", now, body),
+    [`${prefix}-id`]: "msg_1",
+    [`${prefix}-timestamp`]: String(Math.floor(now.getTime() / 1000)),
+    [`${prefix}-signature`]: new Webhook(SECRET).sign("msg_1", now, body),
   };
   return verifyWebhook(new Request("http://127.0.0.1/", { method: "POST", headers, body }), SECRET);
 }
@@ -109,6 +109,11 @@ export const foreignCases: Cases = {
       assert.deepEqual([read.id, source, read.data], [id, "/Parcel%20Service", { order_id: 88 }]);
     }
   },
+
+  "identifies a webhook from Svix by its svix-id": inRealTime(async (given) => {
+    const seen = await received(given, await webhook({ type: "order.placed", object: "event", data: 2 }, "svix"));
+    assert.deepEqual([seen.messageId, seen.payload], ["msg_1", 2]);
+  }),
 
   "exchanges webhooks with the Standard Webhooks SDK": inRealTime(async (given) => {
     const timestamp = new Date(1e12);
