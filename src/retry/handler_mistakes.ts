@@ -5,7 +5,7 @@
 import { NoLongerNeeded } from "../errors.ts";
 import { logger } from "../util/log.ts";
 import { isFirstTime } from "../util/once.ts";
-import { isError, isPromise } from "../util/realm.ts";
+import { isError, isPlainObject, isPromise } from "../util/realm.ts";
 import { isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
 const log = logger(["receiver"]);
@@ -24,6 +24,8 @@ const REMEDIES = {
   "a list with an error": "To fail, throw the error, or in a batch pass it to ctx.fail",
   "the result of a rejected promise": "To fail, use Promise.all, or in a batch pass the reason to ctx.fail",
   "a failed response": "To fail, throw unless response.ok",
+  "{ data, error } with an error": "To fail, check the result's error and throw it",
+  "a list of { data, error } with an error": "To fail, throw the result's error, or in a batch pass it to ctx.fail",
   "a list of promises": "Nothing waits for them, so pass them to Promise.all",
   "a function": "Nothing calls it, so if it does the work, call it or use it as the handler",
   "a module": "To run a handler from it, make that its default export, and wrap the import in lazy()",
@@ -77,10 +79,11 @@ function mistakeIn(value: unknown): Mistake | undefined {
     if (Array.isArray(value) && value.some(isError)) return "a list with an error";
     if (Array.isArray(value) && value.some(isPromise)) return "a list of promises";
     if (Array.isArray(value) && value.some(isRejection)) return "the result of a rejected promise";
+    if (Array.isArray(value) && value.some(isFailedResult)) return "a list of { data, error } with an error";
     const { [Symbol.toStringTag]: tag } = value as { [Symbol.toStringTag]?: unknown };
     if (tag === "Generator" || tag === "AsyncGenerator") return "a generator";
     if (tag === "Response") return (value as Response).status >= 400 ? "a failed response" : undefined;
-    if (tag !== "Module") return undefined;
+    if (tag !== "Module") return isFailedResult(value) ? "{ data, error } with an error" : undefined;
     // As from `() => import("./handler.ts")`.
     return typeof (value as { default?: unknown }).default === "function" ? "a module with a handler" : "a module";
   } catch {
@@ -92,6 +95,15 @@ function mistakeIn(value: unknown): Mistake | undefined {
 /** Whether a value is what `Promise.allSettled` reports for a promise that was rejected with an error. */
 function isRejection(value: Partial<PromiseRejectedResult> | null | undefined): boolean {
   return value?.status === "rejected" && isError(value.reason);
+}
+
+/**
+ * Whether a value is how SDKs such as Resend's and Supabase's report a failure: an `Error`, or the response's parsed
+ * body in place of data. Anything else may be a database row that has columns with these names.
+ */
+function isFailedResult(value: unknown): boolean {
+  if (typeof value !== "object" || value === null || !("data" in value && "error" in value)) return false;
+  return isError(value.error) || (value.data == null && isPlainObject(value.error));
 }
 
 /**

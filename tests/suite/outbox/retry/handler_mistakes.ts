@@ -99,6 +99,8 @@ export const handlerMistakeCases: Cases = {
       ["a list of promises", [Promise.resolve()]],
       ["the result of a rejected promise", [{ status: "rejected", reason: new Error("a secret") }]],
       ["a failed response", new Response(null, { status: 500 })],
+      ["{ data, error } with an error", { data: null, error: { message: "a secret" } }],
+      ["a list of { data, error } with an error", [null, { data: null, error: { message: "a secret" } }]],
       ["a function", () => {}],
       ["a module", { [Symbol.toStringTag]: "Module" }],
     ] as const).map(([name, value]) => [
