@@ -19,6 +19,7 @@ function candidateTitles(test: string): string[] {
     imported.push(readText(`tests/proof/${path}`));
   }
   if (text.includes("serverLimitsSuite(")) imported.push(readText("tests/core/storage/sqlite/server_limits.ts"));
+  if (text.includes("comparisons(")) imported.push(readText("tests/core/delivery/breaker/comparison.ts"));
   // Suites also name groups with bare keys, as in `claim: claimCases`.
   const title = /(?<=\b(?:it|test|describe)\(\s*["`]).*|(?<=")[^"\n]+(?=":)|\w+(?=: \w+Cases)/g;
   return [text, ...shared, ...imported].flatMap((source) => source.match(title) ?? []);
