@@ -3,7 +3,7 @@ const DOWN_SHARE = 0.3;
 /** How long the cap stays on after a working target last needed a slot. */
 const CAP_MS = 5_000;
 
-/** How a down target fails. Each kind has its own cap, so that a brief outage does not wait behind hung targets. */
+/** How a down target fails. Each kind has its own cap, so that quick probes do not wait behind hung targets. */
 export type DownKind = "failsFast" | "failsSlowly";
 
 /**

@@ -3,9 +3,6 @@ import { circuitOf, type Suspensions } from "../breaker/suspensions.ts";
 import { Share, type SlotPool } from "./slot_pool.ts";
 import { TargetShares } from "./target_shares.ts";
 
-/** A success gives one slot back, so a publisher slows down only while over a third of its requests are refused. */
-const SLOTS_PER_REFUSAL = 2;
-
 /** A receiver's place in the round-robin of claims. */
 export interface Turn {
   /** The sequence number of its latest start. The receiver with the lowest is next. */
@@ -103,9 +100,9 @@ export class ReceiverState extends Share {
    * Lowers how many requests a publisher, or one of its targets, sends at once. Otherwise each successful probe would
    * be followed by a whole `batch`, of which a rate limiter refuses most.
    */
-  onRefused(target: string): void {
+  onRefused(target: string, slots: number): void {
     const sender = this.targets?.get(target) ?? this;
-    sender.throttledCap = Math.max(1, Math.min(sender.throttledCap, this.pool.size) - SLOTS_PER_REFUSAL);
+    sender.throttledCap = Math.max(1, Math.min(sender.throttledCap, this.pool.size) - slots);
   }
 
   /** Gives back one of the slots that refusals have taken. */

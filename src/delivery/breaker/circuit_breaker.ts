@@ -1,18 +1,19 @@
 /**
- * The circuit breaker stops calls to a destination (a receiver, or one of its targets) that is throttled or down. Its
- * state is per process.
+ * The circuit breaker stops this process's calls to a destination that is throttled or down. A circuit is what stops
+ * together: a lane, a receiver or one of its targets.
  *
- * A deferral (`RetryAfter` with `counts: false`) or a broker's outage opens a circuit at once. Nothing on that circuit
- * starts for a time, and then a single delivery does: the probe. If it gets through, the circuit closes
- * (`Suspensions`). A publisher that was refused then sends fewer at once (`ReceiverState.onRefused`).
+ * A broker's outage opens its circuit for 1 to 30 seconds, and a deferral opens the one that it `pauses` for its delay.
+ * In `deliverPending`, both last until the call returns. A relay then starts one delivery, the probe, and closes the
+ * circuit if that gets through (`Suspensions`). Among many down targets, a probe may have to wait (`DownTargetCap`).
+ * A publisher that was refused resumes with fewer requests at once (`slotsLostTo`).
  *
  * A handler's ordinary error may be an outage or a bad event. It counts here only with the option `circuitBreaker`:
  *
  * 1. Five failed calls in a row open the circuit, or more if the destination is flaky (`OutageDetector`).
  * 2. The probe is usually the newest untried delivery, so it is not one more of a run of bad events (`BreakerClaims`).
  * 3. A failure uses an attempt only if another delivery has succeeded since this one last failed (`AmbiguousFailures`).
- * 4. It never uses the last attempt while at least five and over a third of the newest deliveries are failing
- *    (`RecentDeliveries`).
+ * 4. It never uses the last attempt while at least five and over a third of the newest deliveries are failing, until
+ *    20 succeed in a row (`RecentDeliveries`). A new process reads those deliveries from the database.
  */
 import type { Core } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
@@ -103,7 +104,7 @@ export class CircuitBreaker {
     const state = this.#admission.stateOf(delivery.receiverKey);
     const { publishes, circuitBreaker } = state.receiver!.policy;
     const isRefused = !isUnavailable || unavailabilityOf(outcome.error, retry) === "throttled";
-    if (publishes && isRefused) state.onRefused(delivery.target);
+    if (publishes && isRefused) state.onRefused(delivery.target, slotsLostTo(outcome.error, delivery));
     // With either option, each target is a separate destination. A receiver without targets has the one target "".
     const isOfTarget = (state.hasTargets && publishes) || (circuitBreaker && isUnavailable) ||
       (isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true);
@@ -311,6 +312,15 @@ export class CircuitBreaker {
     }
     return ms;
   }
+}
+
+/** How many slots a refusal takes from a publisher or its target. Each success gives one back. */
+function slotsLostTo(refusal: unknown, delivery: ClaimedDelivery): number {
+  // The wait after a bare refusal is too short to protect the endpoint. This keeps refusals near a third of requests.
+  if (isBareRefusal(refusal)) return 2;
+  // Any other wait is long, and the fewer requests share it, the less gets through. So a delivery takes only the one
+  // slot that its success will return.
+  return isFirstTry(delivery) ? 1 : 0;
 }
 
 function increment(counts: Map<string, number>, key: string): number {

@@ -137,7 +137,7 @@ function logFailedAttempt(
   const next = status === "dead"
     ? describeDeath(attempt)
     : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
-  // The scheduler logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
+  // The breaker logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.isSpared && isFirstTry(delivery));
   const cause = outcome?.kind === "undecodable" ? `: ${describeDecodeFailure(outcome.error)}` : "";

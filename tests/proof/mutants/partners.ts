@@ -15,15 +15,24 @@ export const partnerMutants: readonly Mutant[] = [
     ["refusals in one wait count once", "suspension.until <= now", "true", "of one wait once", SUSPENSIONS],
   ]),
   ...mutantsOf("src/retry/decide_settlement.ts", CASES, [
-    ["a refused key waits briefly", "context.isOrdered &&", "false &&", "an ordered key follows a rate limit"],
-    ["a refused message is not the probe", "context.isOrdered &&", "", "always refused do not hold up"],
+    ["a refused key waits briefly", "!isOrdered ||", "true ||", "an ordered key follows a rate limit"],
+    ["a refused message is not the probe", "!isOrdered ||", "", "always refused do not hold up"],
+    ["a late refused key steps aside", "retryLagMs >= LATE_RETRY_MS", "false", "does not suspend every pass"],
+    [
+      "late refused keys yield the probe",
+      "LATE_RETRY_MS = 1_000",
+      "LATE_RETRY_MS = Infinity",
+      "do not take every probe",
+    ],
     ["a refused key backs off", " && !isBareRefusal(outcome.error)", "", "always refused backs off"],
   ]),
   ...mutantsOf("src/delivery/breaker/circuit_breaker.ts", CASES, [
+    ["refusals take slots", "? 1 : 0", "? 0 : 0", "a publisher sends fewer at once"],
+    ["bare refusals take slots", "return 2;", "return 0;", "not flooded either"],
+    ["a delivery takes one slot in all", "? 1 : 0", "? 1 : 1", "take no more slots"],
     ["a throttling broker gets fewer", '=== "throttled"', "=== null", "a broker that reports throttling"],
   ]),
   ...mutantsOf("src/delivery/admission/receiver_state.ts", CASES, [
-    ["refusals take slots", "PER_REFUSAL = 2", "PER_REFUSAL = 0", "a publisher sends fewer at once"],
     ["successes return slots", ".throttledCap++", "", "a publisher sends fewer at once"],
   ]),
   ...mutantsOf("src/delivery/admission/down_target_cap.ts", POLICY, [
@@ -35,7 +44,8 @@ export const partnerMutants: readonly Mutant[] = [
     ["a target's refusals cap it", "Math.min(this.#cap, throttledCap)", "this.#cap", "a target is sent fewer"],
     ["a slow target keeps the cap on", "isSlow && !down", "false", "an ordered key keeps up"],
     ["slow errors make a target down", '"failed" ? isSlow', '"failed" ? false', "answer slowly with errors"],
-    ["one blip makes no target down", "since >= target.failingSince", "true", "two failed calls in turn", POLICY],
+    ["overlapping calls make no target down", "since >= target.failingSince", "true", "failed for ten seconds", POLICY],
+    ["a brief outage makes no target down", "AFTER_MS = 10_000", "AFTER_MS = 0", "failed for ten seconds", POLICY],
     [
       "the cap on down targets is named",
       "target.down && this.#roomForDown",
@@ -45,10 +55,11 @@ export const partnerMutants: readonly Mutant[] = [
     ],
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", CASES, [
+    ["failing targets share batches", "batch && !attempt.probesTarget", "false", "still share batches"],
     ["failed probes make a target down", 'return "unavailable"', 'return "failed"', "beside open circuits"],
   ]),
   ...mutantsOf("src/delivery/admission/policy.ts", CASES, [
-    ["one slot skips a throttled target", " || state.targets!.hasThrottledTarget", "", "does not hide others"],
+    ["one slot skips a throttled target", " || state.targets!.hasTargetAtThrottledCap", "", "does not hide others"],
     ["one slot claims whole batches", "runsUntilStopped && hasBatchPerTarget", "false", "claim whole batches"],
     ["a single pass claims every target", "runsUntilStopped && ", "", "more targets than it has slots"],
     ["batches queue for the only slot", "!isFair || mayQueue", "mayQueue", "a turn at the only slot"],

@@ -90,7 +90,7 @@ it("names the rule that holds a delivery", () => {
 it("does not blame a concurrency limit for a destination's refusals", () => {
   const { admission, hold, start } = given({ hooks: fansOut, bus: {} });
   for (const [key, target] of [["hooks", "acme"], ["bus", ""]] as const) {
-    for (let i = 0; i < 4; i++) admission.stateOf(key).onRefused(target);
+    admission.stateOf(key).onRefused(target, 8);
     assert.equal(start(key, target).length, 2);
     assert.equal(hold(key, target), "suspended");
   }
@@ -101,8 +101,10 @@ it("does not blame a concurrency limit for a destination's refusals", () => {
 function givenDownTargets(options: Partial<AdmissionOptions> = {}) {
   const policy = given({ hooks: fansOut }, options);
   const [hung, refusing] = [names(10), names(20).slice(10)];
-  policy.run("hooks", [...hung, ...hung], 2_000, "failed");
-  policy.run("hooks", [...refusing, ...refusing], 200, "unavailable");
+  for (let round = 0; round < 2; round++) {
+    policy.run("hooks", hung, 2_000, "failed");
+    policy.run("hooks", refusing, 200, "unavailable");
+  }
   const granted = (targets: string[]) => Object.keys(policy.quotas("hooks", targets)).length;
   return { ...policy, hung, refusing, granted, targets: policy.admission.stateOf("hooks").targets! };
 }
@@ -132,15 +134,20 @@ it("does not cap down targets without reserved slots", () => {
   assert.equal(granted(hung), 10);
 });
 
-it("counts a target as down only after two failed calls in turn", () => {
+it("counts a target as down only after successive calls have failed for ten seconds", () => {
   const { targets, hung, start, run, clock } = givenDownTargets();
-  const ends = start("hooks", "one blip", 3);
-  clock.now += 2_000;
-  for (const end of ends) end("unavailable");
-  run("hooks", ["bad events", "bad events"], 10, "failed");
+  for (const end of start("hooks", "overlapping", 3)) {
+    clock.now += 10_000;
+    end("unavailable");
+  }
+  run("hooks", Array(4).fill("brief"), 2_000, "failed");
+  run("hooks", Array(30).fill("bad events"), 500, "failed");
   run("hooks", [hung[0]!], 10);
   run("hooks", [hung[0]!], 2_000, "failed");
-  assert.deepEqual(["one blip", "bad events", ...hung].filter((name) => targets.peek(name).down), hung.slice(1));
+  assert.deepEqual(
+    ["overlapping", "brief", "bad events", ...hung].filter((name) => targets.peek(name).down),
+    hung.slice(1),
+  );
 });
 
 it("keeps an equal share for a backlogged receiver until a claim finds no rows", () => {

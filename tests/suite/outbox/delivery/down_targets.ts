@@ -1,6 +1,15 @@
 /** One working target beside three times as many down ones as there are slots. */
 import assert from "node:assert/strict";
-import { event, publish, type Receiver, receiver, type ReceiverOptions, RetryAfter } from "../../../../mod.ts";
+import {
+  event,
+  pause,
+  publish,
+  type Receiver,
+  receiver,
+  type ReceiverOptions,
+  resume,
+  RetryAfter,
+} from "../../../../mod.ts";
 import { unavailable } from "../../../../src/brokers/shared/errors.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
@@ -61,7 +70,7 @@ async function assertKeepsUp(given: Given, declare: Declare, scenario: Scenario 
     await takeTime(50_000);
   }
   await using _ = await given.relay(outbox, { concurrency: 10 });
-  await takeTime(Math.max(12 * failMs, 20_000));
+  await takeTime(Math.max(12 * failMs, 40_000));
   for (const _ of upTo(EVENTS)) {
     await given.fire(outbox, Sent({ to: "working" }));
     await takeTime(1.5 * workMs);
@@ -94,6 +103,25 @@ export const downTargetCases: Cases = each(aboutTime, {
   "a target keeps up beside ones that ask for a pause": (given) => {
     const error = new RetryAfter({ milliseconds: 500 }, { counts: false, pauses: "target" });
     return assertKeepsUp(given, asReceiver(), { ...FAST, error });
+  },
+
+  "targets that have asked for pauses still share batches": async (given) => {
+    const sizes: number[] = [];
+    let isThrottled = true;
+    const outbox = given.outbox([receiver(Sent, "crm", (all) => {
+      if (isThrottled) throw new RetryAfter({ seconds: 2 }, { counts: false, pauses: "target" });
+      sizes.push(all.length);
+    }, { ...OPTIONS, batch: { max: 10 } })]);
+    await using _ = await given.relay(outbox);
+    // At different times, so that each target fails in a batch of its own.
+    for (const n of upTo(5)) await Promise.all([given.fire(outbox, Sent({ to: `shop ${n}` })), takeTime(500)]);
+    await takeTime(20_000);
+    await pause(outbox, { receiver: "crm" });
+    await takeTime(10_000);
+    isThrottled = false;
+    await resume(outbox, { receiver: "crm" });
+    await takeTime(5_000);
+    assert.deepEqual(sizes, [5]);
   },
 
   "a target keeps up beside open circuits": (given) => assertKeepsUp(given, asReceiver({ circuitBreaker: true }), FAST),

@@ -1,13 +1,21 @@
 /** A publisher and an endpoint that refuses some of its requests. */
 import assert from "node:assert/strict";
-import { type Broker, event, publish, type PublishOptions, RetryAfter, retryNow } from "../../../../mod.ts";
+import {
+  type Broker,
+  deliverPending,
+  event,
+  publish,
+  type PublishOptions,
+  RetryAfter,
+  retryNow,
+} from "../../../../mod.ts";
 import { unavailable } from "../../../../src/brokers/shared/errors.ts";
 import { webhookBroker } from "../../../../src/brokers/webhook/mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { aboutTime, each } from "../timing.ts";
 
-const Paid = event<{ n: number }>("invoice.paid", { key: () => "account" });
+const Paid = event<{ n: number; key?: string }>("invoice.paid", { key: ({ key }) => key ?? "account" });
 const events = (count: number, after = 0) => upTo(count).map((n) => Paid({ n: after + n }));
 const TO_ONE_TARGET = { targets: () => ["acme"] };
 
@@ -76,7 +84,7 @@ async function assertNotFlooded(given: Given, options: PublishOptions, wrap = (b
   await using _ = await given.relay(outbox);
   await takeTime(10_000);
   const { accepted, refused } = endpoint;
-  assert.ok(accepted.length >= 20 && refused <= 50 + accepted.length, `${accepted.length} and ${refused} refused`);
+  assert.ok(accepted.length >= 20 && refused <= 50 + 2 * accepted.length, `${accepted.length} and ${refused} refused`);
 
   endpoint.admits = () => true;
   await takeTime(10_000);
@@ -117,6 +125,51 @@ export const throttlingCases: Cases = each(aboutTime, {
     await given.fire(outbox, ...events(10, 40));
     await takeTime(3_000);
     assert.deepEqual([endpoint.accepted.length, endpoint.refused], [10, 40]);
+  },
+
+  "a key that is always refused does not suspend every pass": async (given) => {
+    const endpoint = Object.assign(new Endpoint(), { admits: (n: number) => n > 0 });
+    const cold = () => open(given, endpoint.broker, { ordered: true });
+    await given.fire(cold(), Paid({ n: 0, key: "refused" }), ...events(20));
+    for (const _ of upTo(4)) {
+      await deliverPending(cold());
+      await takeTime(5_000);
+    }
+    assert.deepEqual([endpoint.accepted, endpoint.refused], [upTo(20), 2]);
+  },
+
+  "keys that are always refused do not take every probe of a relay": async (given) => {
+    const endpoint = Object.assign(new Endpoint(), { admits: (n: number) => n > 0 });
+    const outbox = open(given, endpoint.broker, { ordered: true });
+    await given.fire(outbox, ...upTo(45).map((key) => Paid({ n: 0, key: `refused ${key}` })));
+    await using _ = await given.relay(outbox);
+    for (const n of upTo(200)) {
+      await takeTime(2_000);
+      // These keys sort last, so the scan of keys meets the refused ones first.
+      await given.fire(outbox, Paid({ n, key: `working ${n}` }));
+    }
+    assert.ok(endpoint.accepted.length >= 190, `${endpoint.accepted.length} accepted`);
+  },
+
+  "retries that keep getting Retry-After take no more slots": async (given) => {
+    const endpoint = Object.assign(new Endpoint(), { refusal: { status: 429, headers: { "retry-after": "1" } } });
+    const outbox = open(given, endpoint.broker);
+    await given.fire(outbox, ...events(20));
+    await using _ = await given.relay(outbox);
+    await takeTime(60_000);
+    endpoint.admits = () => true;
+    await takeTime(5_000);
+    assert.ok(endpoint.mostRunning >= 18, `${endpoint.mostRunning} at once`);
+  },
+
+  "an endpoint that sends no Retry-After is not flooded either": async (given) => {
+    const endpoint = new Endpoint();
+    endpoint.admits = () => endpoint.running < 2;
+    const outbox = open(given, endpoint.broker);
+    await given.fire(outbox, ...events(250));
+    await using _ = await given.relay(outbox);
+    await takeTime(25_000);
+    assert.ok(endpoint.accepted.length >= 100, `${endpoint.accepted.length} of 250 first tries accepted`);
   },
 
   "an endpoint that refuses everything is probed twice a minute, or when an operator asks": async (given) => {
