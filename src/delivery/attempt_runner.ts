@@ -65,6 +65,7 @@ export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage"> {
   readonly serial: boolean;
   readonly runsTasks?: boolean;
   readonly orphanAfterMs?: number;
+  readonly runsUntilStopped?: boolean;
 }
 
 /**
@@ -117,7 +118,8 @@ export class AttemptRunner implements Runner {
 
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
   accept(rows: readonly ClaimedDelivery[], claimedAt: number): readonly Attempt[] {
-    const options = { claimedAt, orphanAfterMs: this.#options.orphanAfterMs, isolate: this.#isolate };
+    const { orphanAfterMs, runsUntilStopped } = this.#options;
+    const options = { claimedAt, orphanAfterMs, runsUntilStopped, isolate: this.#isolate };
     const attempts = groupForBatches(rows.map((row) => new Attempt(this.#core, row, options)));
     // A caller's transaction keeps its rows locked, so their leases need no renewal.
     if (!this.#options.within) this.#leases.add(attempts, claimedAt);

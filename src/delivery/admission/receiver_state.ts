@@ -110,6 +110,11 @@ export class ReceiverState extends Share {
     (this.targets?.get(target) ?? this).throttledCap++;
   }
 
+  /** Whether each of its batches holds one target's deliveries, so that it can count against that target's limit. */
+  get hasBatchPerTarget(): boolean {
+    return this.rowsPerSlot > 1 && this.receiver!.policy.limits?.perTarget?.concurrency !== undefined;
+  }
+
   get lastStart(): number {
     return this.turn.lastStart;
   }

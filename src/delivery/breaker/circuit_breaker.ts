@@ -2,10 +2,12 @@
  * The circuit breaker stops this process's calls to a destination that is throttled or down. A circuit is what stops
  * together: a lane, a receiver or one of its targets.
  *
- * A broker's outage opens its circuit for 1 to 30 seconds, and a deferral opens the one that it `pauses` for its delay.
- * In `deliverPending`, both last until the call returns. A relay then starts one delivery, the probe, and closes the
- * circuit if that gets through (`Suspensions`). Among many down targets, a probe may have to wait (`DownTargetCap`).
- * A publisher that was refused resumes with fewer requests at once (`slotsLostTo`).
+ * A deferral opens the circuit that it `pauses`, for the requested delay. A broker's outage, or a refusal that names no
+ * delay, opens one briefly at first, and for up to 30 seconds. A relay then starts one delivery, the probe, and closes
+ * the circuit if that gets through (`Suspensions`). `deliverPending` leaves it open until the call returns.
+ *
+ * Among many down targets, a probe may have to wait (`DownTargetCap`). A publisher that was refused resumes with fewer
+ * requests at once (`slotsLostTo`).
  *
  * A handler's ordinary error may be an outage or a bad event. It counts here only with the option `circuitBreaker`:
  *

@@ -17,7 +17,7 @@ export const partnerMutants: readonly Mutant[] = [
   ...mutantsOf("src/retry/decide_settlement.ts", CASES, [
     ["a refused key waits briefly", "!isOrdered ||", "true ||", "an ordered key follows a rate limit"],
     ["a refused message is not the probe", "!isOrdered ||", "", "always refused do not hold up"],
-    ["a late refused key steps aside", "retryLagMs >= LATE_RETRY_MS", "false", "does not suspend every pass"],
+    ["a pass defers a refused retry in full", "!runsUntilStopped", "false", "does not suspend every pass"],
     [
       "late refused keys yield the probe",
       "LATE_RETRY_MS = 1_000",
@@ -56,11 +56,12 @@ export const partnerMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", CASES, [
     ["failing targets share batches", "batch && !attempt.probesTarget", "false", "still share batches"],
+    ["its own batches make a target down", " && !hasBatchPerTarget", "", "have their own batch"],
     ["failed probes make a target down", 'return "unavailable"', 'return "failed"', "beside open circuits"],
   ]),
   ...mutantsOf("src/delivery/admission/policy.ts", CASES, [
     ["one slot skips a throttled target", " || state.targets!.hasTargetAtThrottledCap", "", "does not hide others"],
-    ["one slot claims whole batches", "runsUntilStopped && hasBatchPerTarget", "false", "claim whole batches"],
+    ["one slot claims whole batches", "runsUntilStopped && state.hasBatchPerTarget", "false", "claim whole batches"],
     ["a single pass claims every target", "runsUntilStopped && ", "", "more targets than it has slots"],
     ["batches queue for the only slot", "!isFair || mayQueue", "mayQueue", "a turn at the only slot"],
   ]),

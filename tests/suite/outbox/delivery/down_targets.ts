@@ -100,6 +100,9 @@ export const downTargetCases: Cases = each(aboutTime, {
   "a batch receiver's target keeps up beside ones that time out": (given) =>
     assertKeepsUp(given, inBatches({ timeout: { seconds: 9 } })),
 
+  "a target keeps up beside failing ones that each have their own batch": (given) =>
+    assertKeepsUp(given, inBatches({ perTarget: { concurrency: 2 } })),
+
   "a target keeps up beside ones that ask for a pause": (given) => {
     const error = new RetryAfter({ milliseconds: 500 }, { counts: false, pauses: "target" });
     return assertKeepsUp(given, asReceiver(), { ...FAST, error });

@@ -133,7 +133,7 @@ export const throttlingCases: Cases = each(aboutTime, {
     await given.fire(cold(), Paid({ n: 0, key: "refused" }), ...events(20));
     for (const _ of upTo(4)) {
       await deliverPending(cold());
-      await takeTime(5_000);
+      await takeTime(500);
     }
     assert.deepEqual([endpoint.accepted, endpoint.refused], [upTo(20), 2]);
   },
