@@ -297,12 +297,13 @@ export class CircuitBreaker {
     }
   }
 
-  /** The receivers with targets that have not recovered from an outage: how many, and the latest cause. */
+  /** The receivers with targets that have not recovered from an outage: how many, and each distinct cause. */
   *targetOutages(): Iterable<{ readonly name: string; readonly cause: string; readonly targets: number }> {
     for (const state of this.#admission.served.filter(({ hasTargets }) => hasTargets)) {
       const causes = state.targetSuspensions?.outages() ?? [];
       if (causes.length === 0) continue;
-      yield { name: state.key, cause: describeOutage(state, causes.at(-1)!), targets: causes.length };
+      const descriptions = [...new Set(causes)].map((cause) => describeOutage(state, cause)).sort();
+      yield { name: state.key, cause: descriptions.join("; "), targets: causes.length };
     }
   }
 

@@ -77,7 +77,9 @@ function outageFindings(workers: readonly LiveWorker[], { receivers }: HealthRec
       const subject = kind === "relay" ? `the destination of receiver "${name}"` : `the broker of consumer "${name}"`;
       const failed = kind === "relay" ? ` or with \`${owedCommand("failed", ["--receiver", name])}\`` : "";
       const extent = targets === undefined ? "" : `, for ${countOf(targets, "target")}`;
-      const doubt = cause === CIRCUIT_OPEN ? ". A bad event or a bug in the handler can also open the circuit" : "";
+      const doubt = cause.includes(CIRCUIT_OPEN)
+        ? ". A bad event or a bug in the handler can also open the circuit"
+        : "";
       findings.set(subject, {
         id: "W008",
         level: kind === "relay" ? "info" : "warning",

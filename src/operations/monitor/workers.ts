@@ -24,7 +24,7 @@ export interface ReceiverWait {
 /** A receiver or consumer that cannot use its broker or endpoint. */
 export interface Outage {
   readonly name: string;
-  /** Such as `credentials rejected`. */
+  /** Such as `credentials rejected`. If targets have different causes, semicolons separate them. */
   readonly cause: string;
   /** How many targets are unavailable. Absent if the outage is not one of targets. */
   readonly targets?: number;

@@ -9,6 +9,7 @@ import {
   type Outbox,
   pause,
   PermanentFailure,
+  publish,
   receiveMessage,
   receiver,
   retryParked,
@@ -16,6 +17,7 @@ import {
   showMessage,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { unavailable } from "../../../../src/brokers/shared/errors.ts";
 import { createDashboard } from "../../../../src/dashboard/mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { message } from "../../consuming/samples.ts";
@@ -219,6 +221,17 @@ export const namedWaitCases: Cases = {
     assert.match(`${mail!.what} ${mail!.hint}`, /"mail" .*: circuit breaker open .*owed failed .*--receiver mail/);
     assert.match(hooks!.what, /"hooks" .* for 2 targets: circuit breaker open/);
     assert.match(await page(other, "overview"), /waits for 2 of its targets to recover: circuit breaker open/);
+  }),
+
+  "names each cause if targets are unavailable for different ones": aboutTime(async (given) => {
+    const send = ({ target }: { target?: string }) =>
+      Promise.reject(unavailable("hooks", target === "hung" ? "noReply" : "unreachable", "down"));
+    const targets = () => ["hung", "closed", "closed too"];
+    const outbox = given.outbox([publish({ name: "hooks", sendsToTargets: true, send }, Added, { targets })]);
+    await given.fire(outbox, Added({}));
+    await using _relay = await given.relay(outbox);
+    await takeTime(30_000);
+    assert.match(await check(outbox), /^W008 info .* for 3 targets: no connection; no reply$/);
   }),
 
   "the log names a forgotten pause, and a receiver that no process lists": aboutTime(async (given) => {
