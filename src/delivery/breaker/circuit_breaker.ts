@@ -25,6 +25,7 @@ import {
   isDestinationUnavailable,
   isOrdinaryError,
   isRequestedRetry,
+  pointsToDelivery,
   resolveAmbiguity,
   type RetryContext,
   sparesAttempt,
@@ -42,7 +43,7 @@ import { destinationOf, isFirstTry } from "./destination.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import type { RecentDeliveries } from "./recent_deliveries.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
-import type { AmbiguousFailures } from "./ambiguous_failures.ts";
+import { AmbiguousFailures } from "./ambiguous_failures.ts";
 import { DeferralWatcher } from "./deferral_watcher.ts";
 import { describeHttpStatus } from "../../util/http_status.ts";
 
@@ -68,6 +69,8 @@ export class CircuitBreaker {
   readonly #admission: Admission;
   readonly #suspensions: Suspensions | undefined;
   readonly #ambiguous: AmbiguousFailures;
+  /** Evidence about bare refusals. It is kept apart from `#ambiguous`, because it must not cost a delivery an attempt. */
+  readonly #refusals = new AmbiguousFailures();
   readonly #recent: RecentDeliveries;
   /** How often each delivery has met an outage, or what may be one. Kept only in a single pass. */
   readonly #outagesById = new Map<string, number>();
@@ -128,6 +131,7 @@ export class CircuitBreaker {
     if (hasBreaker) this.#ambiguous.adopt(delivery, attempt.claimedAt);
     if (outcome?.kind === "succeeded") {
       this.#ambiguous.onSucceeded(delivery, attempt.startedAt!);
+      this.#refusals.onSucceeded(delivery, attempt.startedAt!);
       this.#admission.outageDetector.onSucceeded(delivery, attempt.batch ?? attempt);
       if (hasBreaker) this.#recent.onExecuted(delivery, true);
     }
@@ -213,8 +217,12 @@ export class CircuitBreaker {
     const requestedMs = suspensionMs(outcome, retry);
     if (requestedMs !== undefined) {
       let ms = requestedMs;
-      if (isBareRefusal(outcome.error)) ms = suspensions.backOff(circuit, requestedMs, receiverKey);
-      else suspensions.suspend(circuit, requestedMs, receiverKey);
+      if (isBareRefusal(outcome.error)) {
+        const isDueToMessage = pointsToDelivery(this.#refusals.onFailed(delivery, performance.now()));
+        ms = suspensions.backOff(circuit, { receiverKey, maxMs: requestedMs, isDueToMessage });
+      } else {
+        suspensions.suspend(circuit, requestedMs, receiverKey);
+      }
       if (attempt.settlement?.kind === "deferredUntil") {
         // An ordered delivery may come due before the suspension ends, which must not look like an operator's retry.
         this.deferrals.add(delivery.fence.id, suspensions, circuit, Math.min(ms, attempt.settlement.delayMs));

@@ -9,8 +9,8 @@ const MAX_OUTAGE_WAIT_MS = 30_000;
 /** A handler's errors may be a run of bad events, and a good one behind them waits for the next probe. */
 const MAX_HANDLER_ERROR_WAIT_MS = 5_000;
 /**
- * Each outage doubles the wait. An ambiguous failure, such as a timeout or a refusal, may instead be due to one bad
- * event. It takes eight of those to double the wait, so that bad events do not hold up the next good one for long.
+ * Each outage doubles the wait. An ambiguous failure, such as a timeout, may instead be due to one bad event. It takes
+ * eight of those to double the wait, so that a series of bad events does not hold up the next good one for long.
  */
 const AMBIGUOUS_WEIGHT = 1 / 8;
 /** After this long, another receiver or target may start a second probe, in case the first one is merely slow. */
@@ -57,6 +57,15 @@ export interface Unavailability {
   readonly probesAtOnce?: boolean;
 }
 
+/** A refusal that names no delay. */
+interface Refusal {
+  readonly receiverKey?: string;
+  /** The longest wait. */
+  readonly maxMs: number;
+  /** Whether the destination accepts other messages, so that a longer wait would only hold those up. */
+  readonly isDueToMessage?: boolean;
+}
+
 /**
  * Names the receivers that are suspended together: a lane, or one publisher, whose broker concerns no other receiver.
  */
@@ -97,17 +106,18 @@ export class Suspensions {
   }
 
   /**
-   * Suspends a circuit after a refusal that names no delay: briefly at first, and for longer after each refused probe,
-   * up to `maxMs`. Further refusals during one wait do not lengthen it.
+   * Suspends a circuit after a refusal that names no delay: briefly at first, and twice as long after each refused
+   * probe. Further refusals during one wait do not lengthen it. Slower growth would never get past a limiter that
+   * counts refused requests, as HAProxy's does.
    *
    * @returns the milliseconds until the wait ends
    */
-  backOff(circuit: string, maxMs: number, receiverKey?: string): number {
+  backOff(circuit: string, { maxMs, receiverKey, isDueToMessage }: Refusal): number {
     const suspension = this.#open(circuit, receiverKey);
     const now = this.#now();
     if (suspension.until <= now) {
       suspension.until = now + refusalWaitMs(suspension.doublings, maxMs);
-      suspension.doublings += AMBIGUOUS_WEIGHT;
+      if (!isDueToMessage) suspension.doublings++;
     }
     return suspension.until - now;
   }

@@ -11,7 +11,9 @@ export const partnerMutants: readonly Mutant[] = [
     ["Retry-After is not shortened", "return pauses && seconds === undefined", "return pauses", "obeyed in full"],
   ]),
   ...mutantsOf("src/delivery/breaker/suspensions.ts", CASES, [
-    ["refused probes back off", "suspension.doublings += AMBIGUOUS_WEIGHT;", "", "probed twice a minute"],
+    ["refused probes back off", "suspension.doublings++", "", "probed twice a minute"],
+    ["each refused probe doubles the wait", "doublings++", "doublings += 1 / 8", "counts refused requests"],
+    ["a bad message does not double the wait", "if (!isDueToMessage) ", "", "do not lengthen the wait"],
     ["refusals in one wait count once", "suspension.until <= now", "true", "of one wait once", SUSPENSIONS],
   ]),
   ...mutantsOf("src/retry/decide_settlement.ts", CASES, [

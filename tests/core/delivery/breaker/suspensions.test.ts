@@ -19,16 +19,16 @@ describe("suspensions", () => {
     assert.equal(suspensions.nextEndMs, null);
   });
 
-  it("doubles the wait after eight refused probes, and counts the refusals of one wait once", () => {
+  it("doubles the wait after each refused probe, and counts the refusals of one wait once", () => {
     const { clock, suspensions } = given();
-    const waits = Array.from({ length: 25 }, () => {
-      const ms = Math.round(suspensions.backOff("hooks", 500));
+    const waits = Array.from({ length: 5 }, () => {
+      const ms = suspensions.backOff("hooks", { maxMs: 500 });
       clock.now += 10;
-      assert.equal(Math.round(suspensions.backOff("hooks", 500)), ms - 10);
+      assert.equal(suspensions.backOff("hooks", { maxMs: 500 }), ms - 10);
       clock.now += ms;
       return ms;
     });
-    assert.deepEqual([waits[0], waits[8], waits[16], waits[24]], [100, 200, 400, 500]);
+    assert.deepEqual(waits, [100, 200, 400, 500, 500]);
   });
 
   it("pauses only the affected lane, until its exclusive end time", () => {

@@ -65,6 +65,24 @@ function tokenBucket() {
   };
 }
 
+/** Admits 20 requests in any ten seconds. Like HAProxy's limit, it counts the refused ones too. */
+function slidingWindow() {
+  let times: number[] = [];
+  return () => {
+    times = [...times.filter((time) => time > Date.now() - 10_000), Date.now()];
+    return times.length <= 20;
+  };
+}
+
+async function assertDrainsThroughSlidingWindow(given: Given, options: PublishOptions) {
+  const endpoint = Object.assign(new Endpoint(), { admits: slidingWindow() });
+  const outbox = open(given, endpoint.broker, options);
+  await given.fire(outbox, ...upTo(150).map((n) => Paid({ n, key: `account ${n}` })));
+  await using _ = await given.relay(outbox);
+  await takeTime(360_000);
+  assert.equal(endpoint.accepted.length, 150);
+}
+
 async function drainThroughRateLimit(given: Given, options: PublishOptions, seconds: number) {
   const endpoint = Object.assign(new Endpoint(), { admits: tokenBucket() });
   const outbox = open(given, endpoint.broker, options);
@@ -105,6 +123,11 @@ export const throttlingCases: Cases = each(aboutTime, {
     assert.deepEqual((await drainThroughRateLimit(given, { ordered: true }, 10)).accepted, upTo(60));
   },
 
+  "a burst drains through a limit that counts refused requests": (given) => assertDrainsThroughSlidingWindow(given, {}),
+
+  "a target's ordered keys drain through a limit that counts refused requests": (given) =>
+    assertDrainsThroughSlidingWindow(given, { ...TO_ONE_TARGET, ordered: true }),
+
   "a publisher sends fewer at once while it is refused": (given) => assertNotFlooded(given, {}),
 
   "a target is sent fewer at once while it refuses": (given) => assertNotFlooded(given, TO_ONE_TARGET),
@@ -125,6 +148,20 @@ export const throttlingCases: Cases = each(aboutTime, {
     await given.fire(outbox, ...events(10, 40));
     await takeTime(3_000);
     assert.deepEqual([endpoint.accepted.length, endpoint.refused], [10, 40]);
+  },
+
+  "the retries of messages that are always refused do not lengthen the wait": async (given) => {
+    const endpoint = Object.assign(new Endpoint(), { admits: (n: number) => n > 40 });
+    const outbox = open(given, endpoint.broker);
+    await given.fire(outbox, ...events(40));
+    await using _ = await given.relay(outbox);
+    await takeTime(5_000);
+    for (const n of upTo(8)) {
+      await given.fire(outbox, Paid({ n: 40 + n }));
+      await takeTime(15_000);
+      assert.equal(endpoint.accepted.length, n);
+    }
+    assert.ok(endpoint.refused >= 120, `${endpoint.refused} refused`);
   },
 
   "a key that is always refused does not suspend every pass": async (given) => {
