@@ -1,11 +1,12 @@
 import type { Core } from "../../core.ts";
+import type { Destination, StoredOutcome } from "../../storage/destinations.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import { destinationOf, isFirstTry } from "./destination.ts";
-import { type RecentDeliveries, WINDOW } from "./recent_deliveries.ts";
+import { MIN_FAILING, type RecentDeliveries, WINDOW } from "./recent_deliveries.ts";
 
 const log = logger(["delivery"]);
 
@@ -72,16 +73,25 @@ export class BreakerClaims {
 
   /** A new process has seen too little to tell whether a last attempt fails in an outage, so it asks the database. */
   async #loadStoredFailures(rows: readonly ClaimedDelivery[]): Promise<void> {
-    const { admission, recentDeliveries, within } = this.#options;
+    const { admission, recentDeliveries } = this.#options;
     const lastRetries = rows.filter((row) =>
       row.attempts + 1 >= row.maxAttempts && !isFirstTry(row) &&
       admission.stateOf(row.receiverKey).receiver?.policy.circuitBreaker && recentDeliveries.needsDatabase(row)
     );
     for (const [row] of Map.groupBy(lastRetries, destinationOf).values()) {
-      const outcomes = await this.#core.storage.destinations.newestOutcomes(row!, WINDOW, within)
-        .catch(logFailedLookup);
+      // Nothing has succeeded here since the circuit opened, so the finding stands for the rest of the outage.
+      if (admission.outageDetector.isOpen(row!) && recentDeliveries.isDegraded(row!)) continue;
+      const outcomes = await this.#readOutcomes(row!).catch(logFailedLookup);
       if (outcomes) recentDeliveries.onRead(row!, outcomes);
     }
+  }
+
+  /** Counts the failures first, because the search for successes is slow, and every receiver's claims wait for it. */
+  async #readOutcomes(destination: Destination): Promise<StoredOutcome[]> {
+    const { destinations } = this.#core.storage;
+    const { within } = this.#options;
+    if (await destinations.countFailing(destination, MIN_FAILING, within) < MIN_FAILING) return [];
+    return await destinations.newestOutcomes(destination, WINDOW, within);
   }
 }
 

@@ -26,6 +26,8 @@ export const circuitBreakerMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/breaker/breaker_claims.ts", CASES, [
     ["a breaker probes the newest", "forProbes.size === 0", "true", "newest due deliveries"],
     ["a new breaker reads stored failures", "await this.#loadStoredFailures(rows);", "", "spares last attempts"],
+    ["an open breaker reads once", "admission.outageDetector.isOpen(row!)", "false", "do not repeat the search"],
+    ["a breaker counts failures first", "< MIN_FAILING", "< 0", "start no search"],
   ]),
   ...mutantsOf("src/delivery/executor/open_batches.ts", CASES, [
     ["a target's probe runs alone", "attempt.probesTarget || ", "", "in a batch of its own"],
