@@ -17,7 +17,8 @@ interface Destination {
 
 /**
  * Collects evidence about ambiguous failures. A timeout or a lost connection may mean that the destination (a receiver
- * and target) is down, which must not use up attempts, or that it cannot handle this one delivery, which should.
+ * and target) is down, which must not use up attempts, or that it cannot handle this one delivery, which should. A
+ * 429 or 503 without `Retry-After` raises the same question, although it never uses an attempt.
  *
  * The evidence points to delivery A after this sequence: A fails, B starts later and succeeds, and A fails again.
  * Deliveries that are merely in flight when an outage begins never see that sequence.

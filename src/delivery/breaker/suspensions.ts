@@ -30,7 +30,7 @@ interface Suspension {
   probeUntil: number;
   /** The receivers whose failures caused it. Only they can show that it is over, so others resume without a probe. */
   readonly requestedBy: Set<string>;
-  /** How many times the wait has doubled. */
+  /** How many times the wait has doubled. Refusals and outages share this count. */
   doublings: number;
   /** Why the destination was last unavailable; undefined after only deferrals. */
   outage: FailureCause | undefined;
