@@ -47,7 +47,10 @@ for (const kind of kinds) {
               "--worker-id",
               workerId,
             ],
-            env: { DATABASE_URL: url, JOURNEY_TAKES_MS: "1" },
+            env: {
+              DATABASE_URL: kind === "Postgres" ? `${url}?application_name=${workerId}` : url,
+              JOURNEY_TAKES_MS: "1",
+            },
           }),
         );
       const [killed, ...others] = [
@@ -66,14 +69,20 @@ for (const kind of kinds) {
       await waitFor(allWork, { what: "each relay to have its part", everyMs: 50 });
       killed!.kill("SIGKILL");
       await killed!.exited;
+      if (kind === "Postgres") {
+        // The server may still run a claim that the relay sent just before it died.
+        const sessions =
+          "select from pg_stat_activity where datname = current_database() and application_name = 'killed'";
+        await waitFor(async () => (await query(sessions)).length === 0, { what: "the killed relay's sessions to end" });
+      }
       const [table, past] = kind === "Postgres"
         ? ["owed.deliveries", "now() - interval '1 hour'"]
         : ["owed_deliveries", 1];
+      // Only once: a takeover keeps the old holder's name until its second step, and another update would cancel it.
+      await query(
+        `update ${table} set leased_until = ${past} where leased_until is not null and claimed_by like 'killed%'`,
+      );
       const done = async () => {
-        // Repeated, because the server may still run a claim that the relay sent just before it died.
-        await query(
-          `update ${table} set leased_until = ${past} where leased_until is not null and claimed_by like 'killed%'`,
-        );
         const [row] = await query("select count(*) as done from steps");
         return Number(row!.done) === KEYS * stepsPerKey;
       };
