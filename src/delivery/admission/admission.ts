@@ -190,7 +190,7 @@ export class Admission {
     this.isTargetWaiting = true;
     if (state.targets!.isAtCap(target)) return;
     state.hasSkippedTarget = true;
-    state.targets!.onWaiting(target);
+    state.targets!.onWaiting(target, this.inputs.now());
     this.#markBacklogged(state);
   }
 

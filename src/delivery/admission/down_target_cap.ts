@@ -23,8 +23,8 @@ export class DownTargetCap {
   }
 
   /** Called when a working target competes for slots that down ones could take. */
-  onNeeded(): void {
-    this.#neededAt = this.#now();
+  onNeeded(now: number): void {
+    this.#neededAt = now;
   }
 
   /** How many more of the receiver's `capacity` slots this kind may take. The cap always allows one in all. */
