@@ -309,12 +309,16 @@ describe("topics on the Kafka mock", () => {
     let last = 0;
     const more = () => send(place.broker, ...upTo(50).map(() => message(last++, { key: `k${last % 9}` })));
     await more();
-    const comes = await worker(place, "search", { receive, concurrency: 4 });
-    await more();
-    await waitFor(() => comes.taken.length > 0, { what: "the second worker's share" });
+    await using comes = await worker(place, "search", { receive, concurrency: 4 });
+    // The mock can refuse the second worker's join. By the time it rejoins, its partitions may have nothing left.
+    const sendUntilShared = async () => {
+      await more();
+      return comes.taken.length > 0;
+    };
+    await waitFor(sendUntilShared, { what: "the second worker's share", everyMs: 500 });
     await comes.stop();
     await more();
-    await waitFor(() => had.size === 150, { what: "all of it" });
+    await waitFor(() => had.size === last, { what: "all of it" });
   });
 
   it("resumes publishing and consuming after a disconnect", async () => {
