@@ -70,19 +70,10 @@ export class BoundConsumer<Client = unknown> {
   get versionSkew(): VersionSkew {
     return stateOf(this, createVersionSkew);
   }
-
-  /** The topics for which it has warned of a rounded decimal. */
-  get roundedTopics(): Set<string> {
-    return stateOf(this, createRoundedTopics);
-  }
 }
 
 function createVersionSkew({ clock, settings }: Pick<BoundConsumer, "clock" | "settings">): VersionSkew {
   return new VersionSkew(clock, settings.orphanAfterMs);
-}
-
-function createRoundedTopics(): Set<string> {
-  return new Set();
 }
 
 /**

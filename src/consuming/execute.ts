@@ -15,6 +15,7 @@ import { blameOf } from "../storage/shared/errors.ts";
 import type { StorageTransaction } from "../storage/storage.ts";
 import type { Blame } from "../util/failure_policy.ts";
 import { logger } from "../util/log.ts";
+import { warnOnce } from "../util/once.ts";
 import { isPromise } from "../util/realm.ts";
 import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
@@ -222,12 +223,12 @@ export async function prepare(attempt: InboxAttempt): Promise<PrepareResult> {
   }
 }
 
-function warnOfRounding({ name, roundedTopics }: BoundConsumer, topic: string): void {
-  if (roundedTopics.has(topic)) return;
-  roundedTopics.add(topic);
-  log.warn(
-    "consumer {consumer} rounded a long decimal in a message of topic {topic}; to keep every digit, set " +
-      "exactDecimals: true and read the field as text. This is logged once per topic",
-    { consumer: name, topic },
-  );
+function warnOfRounding(consumer: BoundConsumer, topic: string): void {
+  warnOnce(consumer, "rounded decimal", topic, () => {
+    log.warn(
+      "consumer {consumer} rounded a long decimal in a message of topic {topic}; to keep every digit, set " +
+        "exactDecimals: true and read the field as text. This is logged once per topic",
+      { consumer: consumer.name, topic },
+    );
+  });
 }

@@ -1,7 +1,7 @@
 import { isLoggingSetUp, logger } from "../util/log.ts";
+import { THIS_PROCESS, warnOnce } from "../util/once.ts";
 
 const log = logger(["declaration"]);
-const warned = new Set<string>();
 
 /** Verbs that mark a name as a command when they come first. */
 const VERBS = new Set(
@@ -53,13 +53,14 @@ export function readsAsCommand(name: string): boolean {
  */
 export function warnAboutCommandName(name: string, topic: string | undefined): void {
   const found = [name, topic].find((text) => text !== undefined && readsAsCommand(text));
-  if (found === undefined || warned.has(name) || !isLoggingSetUp()) return;
-  warned.add(name);
-  log.warn(
-    'event {event}: "{found}" reads as a command. Name the fact, in the past tense ("order.placed", not ' +
-      '"send_confirmation"), or set "imperative: true" to silence this warning',
-    { event: name, found },
-  );
+  if (found === undefined || !isLoggingSetUp()) return;
+  warnOnce(THIS_PROCESS, "command name", name, () => {
+    log.warn(
+      'event {event}: "{found}" reads as a command. Name the fact, in the past tense ("order.placed", not ' +
+        '"send_confirmation"), or set "imperative: true" to silence this warning',
+      { event: name, found },
+    );
+  });
 }
 
 function wordsOf(part: string): string[] {

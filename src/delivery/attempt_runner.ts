@@ -95,7 +95,7 @@ export class AttemptRunner implements Runner {
   readonly #isolate = captureContext();
 
   constructor(core: Core, options: AttemptRunnerOptions, dependencies: AttemptRunnerDependencies) {
-    const { outage, openingOutage, state: { versionSkew, longTransactions, warnedOfDeferral } } = dependencies;
+    const { outage, openingOutage, state: { versionSkew, longTransactions } } = dependencies;
     this.#core = core;
     this.#options = options;
     this.#leases = dependencies.leases;
@@ -113,7 +113,7 @@ export class AttemptRunner implements Runner {
       longTransactions,
     };
     this.batches = new OpenBatches(this.#timeouts, (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs));
-    this.completer = new Completer(core, { ...options, outage }, warnedOfDeferral);
+    this.completer = new Completer(core, { ...options, outage });
   }
 
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */

@@ -9,7 +9,7 @@ import { deliverDue } from "./deliver_pending.ts";
 import { DrainedChains } from "./drained_chains.ts";
 import { workerName } from "../util/worker_name.ts";
 import { isShown, writeRecord } from "../util/console_log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { hasSimulatedTransactions } from "../util/simulated_transactions.ts";
 import { isTest } from "../util/test_mode.ts";
 
@@ -95,9 +95,15 @@ async function drain({ core, within }: DeliveryTarget, options: DrainOutboxOptio
 /** Not an error, because a test may be checking that nothing is delivered before the commit. */
 function warnOfUncommittedEvents(core: Core): void {
   if (!commitWatcherOf(core).isWatching || hasSimulatedTransactions() || !isTest()) return;
-  if (!isShown("warn", true) || !isFirstTime(core, "drained before the commit")) return;
-  // Bypasses the logger, whose warnings are hidden in tests.
-  writeRecord("warn", "drainOutbox delivered nothing, and cannot see the events of a transaction that is still open", {
-    hint: "Pass it that transaction. If a library rolls back each test, give the storage the pool that it wraps",
+  if (!isShown("warn", true)) return;
+  warnOnce(core, "drained before the commit", null, () => {
+    // Bypasses the logger, whose warnings are hidden in tests.
+    writeRecord(
+      "warn",
+      "drainOutbox delivered nothing, and cannot see the events of a transaction that is still open",
+      {
+        hint: "Pass it that transaction. If a library rolls back each test, give the storage the pool that it wraps",
+      },
+    );
   });
 }

@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import { describeCycle, MAX_CHAIN_DEPTH, stepName } from "../firing/chain.ts";
 import type { ClaimedDelivery } from "../storage/records.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { uuidv7 } from "../util/uuid.ts";
 
 const log = logger(["delivery"]);
@@ -33,11 +33,12 @@ export class DrainedChains {
       this.#chains.set(correlationId, chain);
       chain.lastStepAt = now;
       chain.steps.push(stepName(name, receiverKey));
-      if (chain.steps.length > MAX_CHAIN_DEPTH && isFirstTime(this.#core, "drainOutbox in a cycle")) {
+      if (chain.steps.length <= MAX_CHAIN_DEPTH) continue;
+      warnOnce(this.#core, "drainOutbox in a cycle", null, () => {
         log.warn("drainOutbox may never return, because it is still in {what}", {
           what: describeCycle(chain.steps.toReversed()),
         });
-      }
+      });
     }
   }
 }

@@ -35,6 +35,7 @@ import { type AcceptedEvent, INTAKE_BATCH_SIZE, INTAKE_KEY } from "../storage/in
 import type { EventRecord, NewDelivery } from "../storage/records.ts";
 import { byId } from "../storage/shared/claimed.ts";
 import { logger } from "../util/log.ts";
+import { warnOnce } from "../util/once.ts";
 import { isError } from "../util/realm.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
@@ -70,11 +71,11 @@ export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFai
  */
 export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
   rejectUnknownOptions(options, ["lane", "backoff", "onFailure"], "declare the SQL intake");
-  const warned = new Set<string>();
-  const handler = (_: never, ctx: unknown) => acceptBatch(ctx as BatchContext, warned);
+  const handler = (_: never, ctx: unknown) => acceptBatch(ctx as BatchContext, intake);
   // The SQL function fixes `maxAttempts`; it is repeated here for display.
   const policy = policyOf(INTAKE_KEY, { ...options, ordered: true, batch: { max: INTAKE_BATCH_SIZE }, maxAttempts: 5 });
-  return declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
+  const intake: Receiver = declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
+  return intake;
 }
 
 /**
@@ -82,7 +83,7 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
  * one delivery to this receiver. This does the rest of what `fire` does: it validates each event, runs inline receivers
  * and adds the other receivers' deliveries, all in the transaction that completes the batch.
  */
-async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void> {
+async function acceptBatch(ctx: BatchContext, intake: Receiver): Promise<void> {
   const scope = await ctx.transaction() as TxScope;
   const { core } = scope;
   const members = [...(ctx.deliveries as readonly DurableContext[]).entries()]
@@ -106,12 +107,12 @@ async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void
     // An inline receiver may fire events, which must not overtake the earlier events of this key.
     if (predecessorId !== undefined && core.registry.receiversOf(event.name).some(isInline)) await storeAccepted();
     try {
-      const prepared = await validate(core, event, warned);
+      const prepared = await validate(core, event, intake);
       const own = await deliveriesOf(scope, prepared);
       prepared.isOwed = own.length > 0;
       accepted.push(prepared);
       deliveries.push(own.map((delivery) => ({ ...delivery, ...countedFrom(event.occurredAt, delivery) })));
-      if (event.key === null) warnIfOrdered(prepared, warned);
+      if (event.key === null) warnIfOrdered(prepared, intake);
       ended.add(deliveryId);
     } catch (error) {
       if (isThrown(error, PermanentFailure)) ended.add(deliveryId);
@@ -122,7 +123,7 @@ async function acceptBatch(ctx: BatchContext, warned: Set<string>): Promise<void
 }
 
 /** @throws {PermanentFailure} if the declarations refuse the event; a retry would only hold up its key */
-async function validate(core: Core, event: EventRecord, warned: Set<string>): Promise<Validated> {
+async function validate(core: Core, event: EventRecord, intake: Receiver): Promise<Validated> {
   const definition = declarationOf(core, event);
   try {
     const payload = markSqlNumbers(event.payload);
@@ -132,7 +133,7 @@ async function validate(core: Core, event: EventRecord, warned: Set<string>): Pr
       definition,
       payload,
       event.version,
-      () => warnOnce(warned, ROUNDED, event.name),
+      () => warnOfEvent(intake, ROUNDED, event.name),
     );
     if (definition.schema) await warnOfDroppedFields(definition, inputOf(definition, payload, event.version), decoded);
     const row = {
@@ -182,12 +183,10 @@ async function deliveriesOf(scope: TxScope, prepared: Prepared): Promise<NewDeli
   });
 }
 
-function warnIfOrdered({ row: { name, key }, receivers }: Prepared, warned: Set<string>): void {
-  if (key !== null && receivers.some(({ policy }) => policy.ordered)) warnOnce(warned, NO_KEY, name);
+function warnIfOrdered({ row: { name, key }, receivers }: Prepared, intake: Receiver): void {
+  if (key !== null && receivers.some(({ policy }) => policy.ordered)) warnOfEvent(intake, NO_KEY, name);
 }
 
-function warnOnce(warned: Set<string>, message: string, event: string): void {
-  if (warned.has(message + event)) return;
-  warned.add(message + event);
-  log.warn(message, { event });
+function warnOfEvent(intake: Receiver, message: string, event: string): void {
+  warnOnce(intake, message, event, () => log.warn(message, { event }));
 }

@@ -45,8 +45,6 @@ export class DeliveryState {
   readonly writeProbe: WriteProbe;
   /** Receivers whose transaction once lasted more than half their lease. */
   readonly longTransactions: Set<string> = new Set();
-  /** Receivers already warned about deferring without `giveUpAfter`. */
-  readonly warnedOfDeferral: Set<string> = new Set();
   /** How many attempts have been settled. Maintenance watches it to tell whether the outbox is idle. */
   settledAttempts = 0;
   readonly #core: Core;

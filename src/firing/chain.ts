@@ -8,7 +8,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
@@ -91,12 +91,12 @@ export class ChainStep {
    * or consumer that catches the error may log only its class.
    */
   #logRefusal(core: Core, { message }: RangeError): void {
-    if (!isFirstTime(core, `cycle stopped at ${this.#name}`)) return;
-    // The console log tells problems apart by `what`, and would omit a second one as a repeat.
-    const properties = { what: this.#name, reason: message };
-    if (this.#isEager) log.warn("eager deliveries were left to the relay ({what}). {reason}", properties);
-    else if (this.#transaction) log.warn("an inline receiver was stopped ({what}). {reason}", properties);
-    else log.error("an on-commit receiver was skipped ({what}). {reason}", properties);
+    warnOnce(core, "cycle stopped", this.#name, () => {
+      const properties = { what: this.#name, reason: message };
+      if (this.#isEager) log.warn("eager deliveries were left to the relay ({what}). {reason}", properties);
+      else if (this.#transaction) log.warn("an inline receiver was stopped ({what}). {reason}", properties);
+      else log.error("an on-commit receiver was skipped ({what}). {reason}", properties);
+    });
   }
 
   /** Runs the step's work. The receivers that it causes become the next steps. */
@@ -135,11 +135,14 @@ export class ChainStep {
 function warnOfCycle(core: Core, names: readonly string[]): void {
   // The same cycle may next reach the limit at another of its steps, so every step that repeats is remembered.
   const repeated = names.filter((name, index) => names.lastIndexOf(name) > index);
-  const [isNewCycle] = repeated.map((name) => isFirstTime(core, `cycle through ${name}`));
-  if (!isNewCycle) return;
-  log.warn("the process may run out of memory in {what}. To stop such cycles, use the setting stopCycles: true", {
-    what: describeCycle(names),
-  });
+  for (const name of repeated) {
+    warnOnce(core, "cycle", name, () => {
+      if (name !== repeated[0]) return;
+      log.warn("the process may run out of memory in {what}. To stop such cycles, use the setting stopCycles: true", {
+        what: describeCycle(names),
+      });
+    });
+  }
 }
 
 /** Starts work that the current receiver does not wait for. */

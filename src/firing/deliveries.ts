@@ -9,7 +9,7 @@ import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/shared/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
@@ -83,15 +83,16 @@ export function deliveryRow(
 
 /** Warns once of an ordered receiver none of whose events declares a key, so that nothing is ordered. */
 function warnIfNeverKeyed(core: Core, receiver: Receiver): void {
-  if (!isFirstTime(core, `no ordering key for ${receiver.key}`)) return;
-  // A publisher of every event is ordered by default, in case any event has a key.
-  if (receiver.policy.publishes !== undefined && listensToAll(receiver)) return;
-  if ([...core.registry.events.values()].some((event) => event.key && listensTo(receiver, event))) return;
-  log.warn(
-    "receiver {receiver} is ordered, but none of its events has a key, so they may arrive in any order; give event() " +
-      "the option key, or remove ordered",
-    { receiver: receiver.key },
-  );
+  warnOnce(core, "no ordering key", receiver.key, () => {
+    // A publisher of every event is ordered by default, in case any event has a key.
+    if (receiver.policy.publishes !== undefined && listensToAll(receiver)) return;
+    if ([...core.registry.events.values()].some((event) => event.key && listensTo(receiver, event))) return;
+    log.warn(
+      "receiver {receiver} is ordered, but none of its events has a key, so they may arrive in any order; give event() " +
+        "the option key, or remove ordered",
+      { receiver: receiver.key },
+    );
+  });
 }
 
 /** When a delivery is due: at an instant, after a delay, or immediately if both are null. */

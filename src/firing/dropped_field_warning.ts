@@ -1,9 +1,11 @@
 import { droppedFields, forEachMissingKey } from "../declaration/dropped_fields.ts";
 import type { AnyEventDefinition } from "../declaration/event.ts";
 import { errorType, logger } from "../util/log.ts";
+import { hasWarned, warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
+const PROBLEM = "dropped fields";
 const MAX_PATHS_SHOWN = 20;
 /**
  * After this many payloads with new missing keys, only one in `SAMPLE_INTERVAL` is checked. Otherwise a schema that
@@ -15,7 +17,6 @@ const MAX_CHECKED_KEYS = 1000;
 
 /** What this process knows about one event type. */
 interface CheckState {
-  hasWarned: boolean;
   /** Keys that the schema's output lacks and that need no further check, by their depth in the payload. */
   readonly checkedKeys: Set<string>[];
   payloadsWithNewKeys: number;
@@ -34,12 +35,10 @@ export function warnOfDroppedFields(
   payload: unknown,
   decoded: unknown,
 ): Promise<void> | undefined {
-  if (definition.schema === undefined) return undefined;
+  if (definition.schema === undefined || hasWarned(definition, PROBLEM, null)) return undefined;
   let state = states.get(definition);
-  if (!state) states.set(definition, state = { hasWarned: false, checkedKeys: [], payloadsWithNewKeys: 0 });
-  return !state.hasWarned && needsCheck(state, payload, decoded)
-    ? check(state, definition, payload, decoded)
-    : undefined;
+  if (!state) states.set(definition, state = { checkedKeys: [], payloadsWithNewKeys: 0 });
+  return needsCheck(state, payload, decoded) ? check(definition, payload, decoded) : undefined;
 }
 
 function needsCheck(state: CheckState, payload: unknown, decoded: unknown): boolean {
@@ -56,25 +55,21 @@ function needsCheck(state: CheckState, payload: unknown, decoded: unknown): bool
   return true;
 }
 
-async function check(
-  state: CheckState,
-  definition: AnyEventDefinition,
-  payload: unknown,
-  decoded: unknown,
-): Promise<void> {
+async function check(definition: AnyEventDefinition, payload: unknown, decoded: unknown): Promise<void> {
   const event = definition.name;
   const paths = await droppedFields(definition, payload, decoded).catch((error) => {
     // The payload is valid, so its fire must not fail.
     log.debug("could not check {event} for dropped fields ({error})", { event, error: errorType(error) });
     return [];
   });
-  if (paths.length === 0 || state.hasWarned) return;
-  state.hasWarned = true;
-  const more = paths.length > MAX_PATHS_SHOWN ? ` and ${paths.length - MAX_PATHS_SHOWN} more` : "";
-  log.warn(
-    "{event} was fired with fields that its schema drops: {paths}. Receivers do not see them, but they are stored, " +
-      "and publishers and webhooks send them. Fire only the fields that you mean to send, or declare them; a strict " +
-      "schema refuses any others. This is logged once per event type",
-    { event, paths: paths.slice(0, MAX_PATHS_SHOWN).join(", ") + more },
-  );
+  if (paths.length === 0) return;
+  warnOnce(definition, PROBLEM, null, () => {
+    const more = paths.length > MAX_PATHS_SHOWN ? ` and ${paths.length - MAX_PATHS_SHOWN} more` : "";
+    log.warn(
+      "{event} was fired with fields that its schema drops: {paths}. Receivers do not see them, but they are stored, " +
+        "and publishers and webhooks send them. Fire only the fields that you mean to send, or declare them; a strict " +
+        "schema refuses any others. This is logged once per event type",
+      { event, paths: paths.slice(0, MAX_PATHS_SHOWN).join(", ") + more },
+    );
+  });
 }

@@ -3,7 +3,7 @@ import type { BatchDelivery } from "../declaration/batch.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { EventInstance } from "../declaration/event.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { ambient, openTransaction } from "./ambient.ts";
 import { callsBack, fireInto } from "./fire_into.ts";
 import { type FireAllOptions, type FireOptions, validateFireOptions } from "./options.ts";
@@ -182,9 +182,10 @@ function warnOutside(core: Core, events: readonly EventInstance[]): void {
     return;
   }
   if (!core.settings.warnOutsideTransaction) return;
-  if (!isFirstTime(core, `fired outside a transaction ${name}`)) return;
-  log.warn("{event} was fired outside a transaction: it is stored even if the change it describes is not", {
-    event: name,
-    hint: `${JOIN_INSTEAD}. ${TRIGGER_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,
+  warnOnce(core, "fired outside a transaction", name, () => {
+    log.warn("{event} was fired outside a transaction: it is stored even if the change it describes is not", {
+      event: name,
+      hint: `${JOIN_INSTEAD}. ${TRIGGER_INSTEAD}. If you meant it, set warnOutsideTransaction: false`,
+    });
   });
 }

@@ -5,7 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
@@ -84,10 +84,11 @@ export class KeepAlive {
 }
 
 function warnOfFailure(core: Core, error: unknown): void {
-  if (!isFirstTime(core, "afterCommit failed")) return;
-  log.warn(
-    "the function in the setting afterCommit failed ({error}), so the host will not wait for background work. " +
-      'Write it as (work) => ctx.waitUntil(work), and use "await" in processes that serve no requests',
-    { error: errorType(error) },
-  );
+  warnOnce(core, "afterCommit failed", null, () => {
+    log.warn(
+      "the function in the setting afterCommit failed ({error}), so the host will not wait for background work. " +
+        'Write it as (work) => ctx.waitUntil(work), and use "await" in processes that serve no requests',
+      { error: errorType(error) },
+    );
+  });
 }

@@ -4,7 +4,7 @@
 import { poolOf } from "../storage/shared/pool_identity.ts";
 import type { Storage } from "../storage/storage.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { ambient, type AmbientTransaction } from "./ambient.ts";
 import { deadlockDetectorOf, isEnclosed, type Waiter } from "./pool_deadlock.ts";
 import { withTimeoutAdvice } from "./timeout_advice.ts";
@@ -70,9 +70,9 @@ export function nestedTransaction<R>(
   return WatchedPromise.of(result.promise, () => {
     if (!isEnclosed(waiter)) return;
     if (state === "waiting") detector.add(waiter);
-    if (isFirstTime(storage, "nested transaction")) {
+    warnOnce(storage, "nested transaction", null, () => {
       log.warn(`${NESTED}; under load, that exhausts the pool. ${REMEDY}`);
-    }
+    });
   });
 }
 

@@ -3,7 +3,7 @@ import type { Core, Role } from "../core.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
@@ -56,11 +56,12 @@ export class Declarer {
 
   /** Warns only if the application has chosen a retention, because most have their tables to themselves. */
   #reportRejection(): void {
-    if (!isFirstTime(this, "rejected")) return;
-    log[this.#source.isRetentionSet ? "warn" : "info"](
-      "could not record this application's retention, so another on the same tables may prune its events; " +
-        "run `{migrate}`, or if that is done, grant select, insert and update on the table declarations",
-      { migrate: owedCommand("migrate") },
-    );
+    warnOnce(this, "rejected", null, () => {
+      log[this.#source.isRetentionSet ? "warn" : "info"](
+        "could not record this application's retention, so another on the same tables may prune its events; " +
+          "run `{migrate}`, or if that is done, grant select, insert and update on the table declarations",
+        { migrate: owedCommand("migrate") },
+      );
+    });
   }
 }

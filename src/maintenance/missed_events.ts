@@ -5,7 +5,7 @@ import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
 import { errorType, logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { idleAware } from "./idle_aware.ts";
 import type { UpkeepTask } from "./upkeep.ts";
@@ -75,8 +75,9 @@ class MissedEventWatch {
       // A missing privilege lasts, and is no fault in a role that was made for an earlier release.
       this.#isUnfinished = rejectionScope(error) === undefined;
       const isUnexpected = this.#isUnfinished && !(error instanceof DatabaseUnreachable) && !signal.aborted;
-      const level = isUnexpected && isFirstTime(this.#core, "search for missed events") ? "warn" : "debug";
-      log[level]("could not look for missed events ({error}); trying again later", { error: errorType(error) });
+      const report = (level: "warn" | "debug"): void =>
+        log[level]("could not look for missed events ({error}); trying again later", { error: errorType(error) });
+      if (!isUnexpected || !warnOnce(this.#core, "search failed", null, () => report("warn"))) report("debug");
     }
   }
 

@@ -20,7 +20,7 @@ import { diagnose, diagnoseTarget, type Diagnosis, type OldestDelivery, sharedSl
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { SUSPECT_HINT } from "../retry/crash_suspect.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { LockMonitor } from "./lock_monitor.ts";
 import { TaskMonitor } from "./task_monitor.ts";
 import { UNLISTED_CHECK_MS, warnOfUnlistedReceivers } from "./unlisted_receivers.ts";
@@ -283,19 +283,20 @@ export class StallMonitor {
   /** Names each rule that has long held a receiver, once. */
   #logLongWaits(report: RelayReport): void {
     for (const { receiverKey: receiver, reason, forMs } of report.waits) {
-      if (reason === "stalled" || forMs < LONG_WAIT_MS || !isFirstTime(this, `${reason} ${receiver}`)) continue;
       // A suspension has already been logged with its error.
-      if (reason === "suspended") continue;
-      log.warn(
-        `receiver {receiver} has a due delivery that has not started for {seconds} seconds: it is {why}. ${
-          remedyFor(reason)
-        }`,
-        {
-          receiver,
-          seconds: Math.round(forMs / 1000),
-          why: describeWait(reason, report),
-        },
-      );
+      if (reason === "stalled" || reason === "suspended" || forMs < LONG_WAIT_MS) continue;
+      warnOnce(this, reason, receiver, () => {
+        log.warn(
+          `receiver {receiver} has a due delivery that has not started for {seconds} seconds: it is {why}. ${
+            remedyFor(reason)
+          }`,
+          {
+            receiver,
+            seconds: Math.round(forMs / 1000),
+            why: describeWait(reason, report),
+          },
+        );
+      });
     }
   }
 

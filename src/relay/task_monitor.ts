@@ -3,6 +3,7 @@ import { isUntaken, oldestQueuedTask, TASK_WORKER_HINT } from "../operations/ins
 import type { UntakenTask } from "../operations/monitor/workers.ts";
 import type { DeliveryRecord } from "../storage/records.ts";
 import { logger } from "../util/log.ts";
+import { forgetWarning, warnOnce } from "../util/once.ts";
 
 const log = logger(["relay"]);
 
@@ -18,8 +19,6 @@ export class TaskMonitor {
   readonly #receivers: readonly string[];
   /** Each receiver's followed task as it was first seen, and the monotonic time of that. */
   readonly #followed = new Map<string, { readonly task: DeliveryRecord; readonly since: number }>();
-  /** The receivers that were logged since their queue was last empty. */
-  readonly #warned = new Set<string>();
 
   constructor(core: Core, receivers: readonly string[]) {
     this.#core = core;
@@ -33,15 +32,15 @@ export class TaskMonitor {
       const forMs = Math.round(await this.#waitedMs(receiverKey));
       if (forMs < UNTAKEN_AFTER_MS) continue;
       untaken.push({ receiverKey, forMs });
-      if (this.#warned.has(receiverKey)) continue;
-      this.#warned.add(receiverKey);
-      log.warn(
-        `no task worker has taken a delivery of receiver {receiver} for {seconds} seconds. ${TASK_WORKER_HINT}`,
-        {
-          receiver: receiverKey,
-          seconds: Math.round(forMs / 1000),
-        },
-      );
+      warnOnce(this, "untaken", receiverKey, () => {
+        log.warn(
+          `no task worker has taken a delivery of receiver {receiver} for {seconds} seconds. ${TASK_WORKER_HINT}`,
+          {
+            receiver: receiverKey,
+            seconds: Math.round(forMs / 1000),
+          },
+        );
+      });
     }
     return untaken;
   }
@@ -56,7 +55,7 @@ export class TaskMonitor {
     }
     const task = await oldestQueuedTask(this.#core, key, clock.now());
     if (task) this.#followed.set(key, { task, since: clock.monotonic() });
-    else this.#warned.delete(key);
+    else forgetWarning(this, "untaken", key);
     return 0;
   }
 }

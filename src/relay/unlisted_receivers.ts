@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import { foreignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/intake.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { hasWarned, warnOnce } from "../util/once.ts";
 import { roundMsOf } from "../maintenance/tasks.ts";
 
 const log = logger(["relay"]);
@@ -19,13 +19,19 @@ export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
   // After an outage, other processes need time to announce their receivers again.
   if (core.announcingForMs() < roundMsOf(core) / 2) return;
   const unlisted = (await storage.strangers(registry.durableKeys, UNLISTED_AFTER_MS, clock.now()))
-    .filter((key) => isFirstTime(core, `unlisted ${key}`));
+    .filter((key) => !hasWarned(core, "unlisted", key));
   if (unlisted.length === 0) return;
   const foreign = foreignReceivers(await storage.applications.lastAnnouncements("relay"), identity.app);
-  for (const receiver of unlisted.filter((key) => !foreign.has(key))) {
-    const advice = receiver === INTAKE_KEY
-      ? INTAKE_ADVICE
-      : "Deploy a release that lists it, or cancel them; otherwise they are orphaned after orphanAfter";
-    log.warn(`deliveries of receiver {receiver} are waiting, and no running process lists it. ${advice}`, { receiver });
+  for (const receiver of unlisted) {
+    warnOnce(core, "unlisted", receiver, () => {
+      // Tested in here, so that such a receiver is looked up only once.
+      if (foreign.has(receiver)) return;
+      const advice = receiver === INTAKE_KEY
+        ? INTAKE_ADVICE
+        : "Deploy a release that lists it, or cancel them; otherwise they are orphaned after orphanAfter";
+      log.warn(`deliveries of receiver {receiver} are waiting, and no running process lists it. ${advice}`, {
+        receiver,
+      });
+    });
   }
 }

@@ -4,7 +4,7 @@
  */
 import { NoLongerNeeded } from "../errors.ts";
 import { logger } from "../util/log.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { isError, isPlainObject, isPromise } from "../util/realm.ts";
 import { isThrown, NotYet, PermanentFailure, RetryAfter } from "./control_errors.ts";
 
@@ -48,21 +48,25 @@ export function checkReturned(value: unknown, owner: object, handler: string): v
   if (mistake === "a generator" || mistake === "a module with a handler") {
     throw new TypeError(`Cannot run ${handler}: it returned ${mistake}, whose body never runs. ${NEVER_RUN[mistake]}`);
   }
-  if (mistake === undefined || !isFirstTime(owner, `${handler} returned ${mistake}`)) return;
-  log.warn("{what}, which counts as a success. {remedy}", {
-    what: `${handler} returned ${mistake}`,
-    remedy: REMEDIES[mistake],
+  if (mistake === undefined) return;
+  warnOnce(owner, mistake, handler, () => {
+    log.warn("{what}, which counts as a success. {remedy}", {
+      what: `${handler} returned ${mistake}`,
+      remedy: REMEDIES[mistake],
+    });
   });
 }
 
 /** Warns once if a batch handler's error cancels several deliveries, because it was probably meant for one. */
 export function warnOfCancelledBatch(error: unknown, size: number, owner: object, receiver: string): void {
-  if (size === 1 || !isThrown(error, NoLongerNeeded) || !isFirstTime(owner, `${receiver} cancelled a batch`)) return;
-  log.warn(
-    "receiver {receiver} threw NoLongerNeeded, which cancels all {size} deliveries of its batch. Call " +
-      "ctx.fail(index, new NoLongerNeeded(reason)) for each one that you mean to cancel",
-    { receiver, size },
-  );
+  if (size === 1 || !isThrown(error, NoLongerNeeded)) return;
+  warnOnce(owner, "cancelled a batch", receiver, () => {
+    log.warn(
+      "receiver {receiver} threw NoLongerNeeded, which cancels all {size} deliveries of its batch. Call " +
+        "ctx.fail(index, new NoLongerNeeded(reason)) for each one that you mean to cancel",
+      { receiver, size },
+    );
+  });
 }
 
 /** Whether a returned value counts as thrown. Never throws. */

@@ -4,7 +4,7 @@ import type { ErrorDetail } from "../storage/failures.ts";
 import { isShown, type Properties, writeRecord } from "../util/console_log.ts";
 import { isCovered, type Logger, writesOnlyToTerminal } from "../util/log.ts";
 import { formatErrorDetail, summarizeError } from "./error_text.ts";
-import { isFirstTime } from "../util/once.ts";
+import { warnOnce } from "../util/once.ts";
 import { currentOutboxName } from "../util/outbox_name.ts";
 import { isTest } from "../util/test_mode.ts";
 
@@ -53,14 +53,14 @@ function printInTest(owner: Owner, { level, template, properties, thrown }: Fail
   // Ids, times and attempt numbers differ between repeats of one error.
   const kind = summarizeError(thrown).split(/\s+/).filter((word) => !/\d/.test(word)).join(" ");
   const place = thrown.stack?.split("\n", 1)[0];
-  if (!isFirstTime(owner, `${properties.receiver ?? properties.topic} threw ${kind} ${place}`)) return false;
-  const outbox = currentOutboxName();
-  writeRecord(level, `${outbox === undefined ? "" : `[${outbox}] `}${template}\n{detail}`, {
-    ...properties,
-    hint: "If the test expects this, hide the error with settings: { logErrorDetails: false }",
-    detail: formatErrorDetail(thrown),
+  return warnOnce(owner, "handler threw", `${properties.receiver ?? properties.topic} ${kind} ${place}`, () => {
+    const outbox = currentOutboxName();
+    writeRecord(level, `${outbox === undefined ? "" : `[${outbox}] `}${template}\n{detail}`, {
+      ...properties,
+      hint: "If the test expects this, hide the error with settings: { logErrorDetails: false }",
+      detail: formatErrorDetail(thrown),
+    });
   });
-  return true;
 }
 
 /** Says why a payload could not be decoded. A schema's own error would otherwise look like the handler's. */

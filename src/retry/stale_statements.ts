@@ -1,6 +1,7 @@
 import { isStaleStatement } from "../storage/shared/driver_errors.ts";
 import type { Clock } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
+import { bypassThrottle } from "../util/console_log.ts";
 import { isControlError } from "./control_errors.ts";
 import type { Storage } from "../storage/storage.ts";
 import { stateOf } from "../util/resettable_state.ts";
@@ -67,11 +68,13 @@ function episodeOf(owner: Owner, who: string, id: string): Episode {
   // A delivery that fails again after a long backoff is no sign of another migration.
   if (episode === undefined || (now - episode.failedAt >= QUIET_MS && !episode.ids.has(id))) {
     episodes.set(who, episode = { calls: new WeakSet(), ids: new Set(), reruns: 0, failedAt: now });
-    log.warn(
-      "{who} sent a statement that was prepared before its table changed, and runs again without using an attempt. " +
-        "To avoid such reruns, list columns instead of *",
-      { who },
-    );
+    bypassThrottle(() => {
+      log.warn(
+        "{who} sent a statement that was prepared before its table changed, and runs again without using an attempt. " +
+          "To avoid such reruns, list columns instead of *",
+        { who },
+      );
+    });
   }
   episode.failedAt = now;
   return episode;

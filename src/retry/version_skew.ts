@@ -1,4 +1,5 @@
 import type { Fence } from "../storage/settlement.ts";
+import { setBounded } from "../util/bounded_map.ts";
 import type { Clock } from "../util/clock.ts";
 import type { ReleaseMismatch } from "../declaration/release_mismatch.ts";
 
@@ -90,9 +91,7 @@ export class VersionSkew {
     const previous = this.#episodes.get(key);
     const wasLogged = previous !== undefined && previous.isLogged && now - previous.lastAt <= this.#maxGapMs;
     const shouldLog = !wasLogged && waitedMs >= WARN_AFTER_MS;
-    this.#episodes.delete(key);
-    this.#episodes.set(key, { unhandled, lastAt: now, isLogged: wasLogged || shouldLog });
-    if (this.#episodes.size > MAX_UNHANDLED) this.#episodes.delete(this.#episodes.keys().next().value!);
+    setBounded(this.#episodes, key, { unhandled, lastAt: now, isLogged: wasLogged || shouldLog }, MAX_UNHANDLED);
     return shouldLog;
   }
 

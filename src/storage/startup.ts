@@ -4,6 +4,7 @@ import type { Clock } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import { failureCauseOf, withFailureCause } from "../util/failure_policy.ts";
 import { errorType, logger } from "../util/log.ts";
+import { bypassThrottle } from "../util/console_log.ts";
 import type { Backend } from "./backend.ts";
 import type { DatabaseCheck } from "./database_check.ts";
 import { isFatal, serverTimeoutOf } from "./shared/driver_errors.ts";
@@ -123,7 +124,9 @@ export class Startup {
     // These messages are the library's own. They give the address and the remedy, and hold no secret.
     const isOwn = error instanceof DatabaseUnreachable || error instanceof MigrationsMissing;
     if (isOwn && String(error) !== String(this.#error)) {
-      log.warn("waiting for the database: {reason}", { reason: error.message, error: errorType(error) });
+      bypassThrottle(() => {
+        log.warn("waiting for the database: {reason}", { reason: error.message, error: errorType(error) });
+      });
     }
     this.#error = error;
     return this.#backoff.recordFailure(this.#options.what, error, !isWorthWaitingFor(error));

@@ -30,6 +30,7 @@ interface RunningWorker {
  */
 export function trackAcrossReloads(name: string, stop: AbortSignal): Disposable | null {
   if (!process.execArgv?.includes("--hot")) return null;
+  // Not `warnOnce`, whose memory a reload discards.
   const state = sharedByCopies(`reloads.${VERSION}`, () => ({ workers: new Set<RunningWorker>(), hasWarned: false }));
   const earlier = [...state.workers].filter(({ copy }) => copy !== thisCopy);
   const worker: RunningWorker = { name, copy: thisCopy, stop };

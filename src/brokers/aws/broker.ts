@@ -1,6 +1,7 @@
 import type { Broker } from "../../messaging/broker.ts";
 import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
+import { warnOnce } from "../../util/once.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../../util/validation.ts";
 import { causeOf } from "./causes.ts";
 import { type AwsSns, type AwsSqs, request, requireClient } from "./client.ts";
@@ -69,10 +70,9 @@ export function snsBroker(sns: AwsSns, options: SnsBrokerOptions = {}): Broker {
   requireName(name, attempt, "the broker's name");
   const settings = resolveTopicSettings(options, attempt);
   // The subscribers of an SNS topic that carries every topic usually filter it.
-  let shouldWarn = options.filterable === undefined && typeof options.topicArn === "string";
-  const sender = new Sender(name, (TopicArn, entries) => {
-    if (shouldWarn) log.warn(MAY_BE_WITHHELD, { broker: name });
-    shouldWarn = false;
+  const mayBeFiltered = options.filterable === undefined && typeof options.topicArn === "string";
+  const sender: Sender = new Sender(name, (TopicArn, entries) => {
+    if (mayBeFiltered) warnOnce(sender, "may be withheld", null, () => log.warn(MAY_BE_WITHHELD, { broker: name }));
     const PublishBatchRequestEntries = entries.map(({ body, fields }) => ({ ...fields, Message: body }));
     return request(sns, "publishBatch", { TopicArn, PublishBatchRequestEntries });
   }, { filterable });

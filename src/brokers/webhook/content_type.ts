@@ -1,7 +1,7 @@
 import type { OutgoingMessage } from "../../messaging/broker.ts";
 import { mediaTypeOf } from "../../messaging/content.ts";
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 
 const log = logger(["publishing"]);
 
@@ -26,22 +26,23 @@ export class ContentTypes {
     const wanted = header?.split(/, (?=\w+\/)/).at(-1);
     if (!wanted) return contentType;
     if (contentType === CLOUD_EVENT && JSON_TYPE.test(wanted)) return wanted;
-    if (mediaTypeOf(wanted) !== mediaTypeOf(contentType) && isFirstTime(this, "ignored")) {
+    if (mediaTypeOf(wanted) === mediaTypeOf(contentType)) return contentType;
+    warnOnce(this, "ignored header", null, () => {
       log.warn(
         "broker {broker} ignores the content-type in headers, and sends {contentType}. Remove the header, or use a " +
           'JSON type with format: "cloudevents"',
         { broker: this.#broker, contentType },
       );
-    }
+    });
     return contentType;
   }
 
   /** Returns the remedy for a 415. Also logs it once, because the log of a failure omits the error's message. */
   explainRefusal(message: OutgoingMessage, sentType: string): string {
     const remedy = remedyFor(message, sentType);
-    if (isFirstTime(this, remedy)) {
+    warnOnce(this, "refused", remedy, () => {
       log.warn("an endpoint of broker {broker} answered 415. {remedy}", { broker: this.#broker, remedy });
-    }
+    });
     return remedy;
   }
 }

@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
 import { trackInBackground } from "../../util/background.ts";
+import { setBounded } from "../../util/bounded_map.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
 import type { Suspensions } from "./suspensions.ts";
@@ -42,9 +43,8 @@ export class DeferralWatcher {
 
   /** Called when a recorded deferral has suspended the circuit for `ms`. */
   add(deliveryId: string, suspensions: Suspensions, circuit: string, ms: number): void {
-    this.#deferrals.delete(deliveryId);
-    this.#deferrals.set(deliveryId, { suspensions, circuit, until: this.#core.clock.monotonic() + ms });
-    if (this.#deferrals.size > MAX_TARGETS) this.#deferrals.delete(this.#deferrals.keys().next().value!);
+    const until = this.#core.clock.monotonic() + ms;
+    setBounded(this.#deferrals, deliveryId, { suspensions, circuit, until }, MAX_TARGETS);
   }
 
   /** Starts a check in the background if one is due. */

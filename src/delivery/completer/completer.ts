@@ -52,14 +52,12 @@ export class Completer {
   hasFailed = false;
   readonly #core: Core;
   readonly #within: TxScope | undefined;
-  readonly #warnedOfDeferral: Set<string>;
   readonly #logThrottle = new LogThrottle();
 
-  constructor(core: Core, options: CompleterOptions, warnedOfDeferral: Set<string>) {
+  constructor(core: Core, options: CompleterOptions) {
     const { within, settleNow } = options;
     this.#core = core;
     this.#within = within;
-    this.#warnedOfDeferral = warnedOfDeferral;
     const writes = new RequestWatch(core.storage, options.outage, "record outcomes");
     this.batcher = new SettlementBatcher(
       (group) => writes.follow(this.#write(group, settleNow ?? core.clock.now())),
@@ -87,7 +85,7 @@ export class Completer {
   report(attempt: Attempt): Promise<void> | void {
     this.#count(attempt);
     if (attempt.settlement?.kind !== "succeeded" || !attempt.wasRecorded) {
-      return reportFailure(this.#core, attempt, this.#logThrottle, this.#warnedOfDeferral);
+      return reportFailure(this.#core, attempt, this.#logThrottle);
     }
     // A batch's members share one transaction. Emptying the list makes only the first of them run this work.
     const fired = attempt.transaction?.scope?.afterCommit.splice(0);

@@ -5,7 +5,7 @@
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 import { columnsOf } from "../../storage/shared/settle.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
@@ -35,15 +35,8 @@ type Names = Readonly<Record<"receiver" | "delivery" | "eventId" | "eventName", 
 /**
  * Logs a recorded failure and calls `onFailure`, or logs why the outcome was not recorded. Warnings that an outage
  * causes for many attempts are throttled.
- *
- * @param warnedOfDeferral receivers already warned about deferring without `giveUpAfter`
  */
-export async function reportFailure(
-  core: Core,
-  attempt: Attempt,
-  logThrottle: LogThrottle,
-  warnedOfDeferral: Set<string>,
-): Promise<void> {
+export async function reportFailure(core: Core, attempt: Attempt, logThrottle: LogThrottle): Promise<void> {
   const { answer, outcome, delivery } = attempt;
   const names: Names = {
     receiver: delivery.receiverKey,
@@ -71,16 +64,11 @@ export async function reportFailure(
       { ...names, error: errorType(outcome.error) },
     );
   }
-  if (answer === "applied" || answer === "already") await reportRecorded(core, attempt, names, warnedOfDeferral);
+  if (answer === "applied" || answer === "already") await reportRecorded(core, attempt, names);
 }
 
 /** Logs what became of the delivery, and calls `onFailure` if it has failed or is dead. */
-async function reportRecorded(
-  core: Core,
-  attempt: Attempt,
-  names: Names,
-  warnedOfDeferral: Set<string>,
-): Promise<void> {
+async function reportRecorded(core: Core, attempt: Attempt, names: Names): Promise<void> {
   const settlement = attempt.settlement!;
   const { status, error: stored } = columnsOf(settlement);
   if (settlement.kind === "notYetUntil") {
@@ -98,7 +86,7 @@ async function reportRecorded(
     log.debug("receiver {receiver} cancelled delivery {delivery}", names);
   } else if (status === "failed" || status === "dead") {
     const retry = retryContextOf(core, attempt);
-    warnOfWait(attempt, retry, warnedOfDeferral);
+    warnOfWait(core, attempt, retry);
     logFailedAttempt(core, attempt, names, status, retry);
     await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
   }
@@ -106,13 +94,14 @@ async function reportRecorded(
 
 function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
   // `drainOutbox` orphans at once, and a test often lists only some receivers.
-  if (attempt.orphanAfterMs > 0 && isFirstTime(core, `orphans of ${names.receiver}`)) {
+  if (attempt.orphanAfterMs <= 0) return;
+  warnOnce(core, "orphans", names.receiver, () => {
     log.warn(
       "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
         "list it again and replay them",
       names,
     );
-  }
+  });
 }
 
 /** Logs why the handler did not run. `status` is null if the delivery is still owed. */
@@ -178,9 +167,9 @@ function thrownBy(outcome: Outcome): unknown {
 
 /** Warns if a `RetryAfter` was not followed as written: its delay was capped, or its `counts: false` was ignored. */
 function warnOfWait(
+  core: Core,
   { outcome, delivery }: Attempt,
   { giveUpAfterMs, maxRetryAfterMs }: RetryContext,
-  warned: Set<string>,
 ): void {
   if (outcome?.kind !== "failed" || !isThrown(outcome.error, RetryAfter)) return;
   const { waitMs, counts } = outcome.error;
@@ -191,13 +180,13 @@ function warnOfWait(
       { receiver: receiverKey, delivery: delivery.fence.id, asked: waitMs / 1000, most: maxRetryAfterMs / 1000 },
     );
   }
-  if (!counts && giveUpAfterMs === undefined && !warned.has(receiverKey)) {
-    warned.add(receiverKey);
+  if (counts || giveUpAfterMs !== undefined) return;
+  warnOnce(core, "deferral without giveUpAfter", receiverKey, () => {
     log.warn(
       "receiver {receiver} has no giveUpAfter, so RetryAfter's counts: false is ignored",
       { receiver: receiverKey },
     );
-  }
+  });
 }
 
 /**

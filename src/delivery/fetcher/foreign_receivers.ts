@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import type { LastAnnouncement } from "../../storage/applications.ts";
 import { INTAKE_KEY } from "../../storage/intake.ts";
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 
 const log = logger(["relay"]);
 
@@ -11,12 +11,14 @@ export async function withoutForeignReceivers(core: Core, unserved: readonly str
   if (unserved.length === 0) return [];
   const owners = foreignReceivers(await core.storage.applications.lastAnnouncements("relay"), core.identity.app);
   for (const receiver of unserved) {
-    if (!owners.has(receiver) || !isFirstTime(core, `left to another app ${receiver}`)) continue;
-    log.warn(
-      "deliveries to {receiver} wait for app {app}, which uses the same tables and has not run lately. Give each " +
-        "application its own schema or prefix. If that one is gone, cancel them",
-      { receiver, app: owners.get(receiver) },
-    );
+    if (!owners.has(receiver)) continue;
+    warnOnce(core, "left to another app", receiver, () => {
+      log.warn(
+        "deliveries to {receiver} wait for app {app}, which uses the same tables and has not run lately. Give each " +
+          "application its own schema or prefix. If that one is gone, cancel them",
+        { receiver, app: owners.get(receiver) },
+      );
+    });
   }
   return unserved.filter((receiver) => !owners.has(receiver));
 }

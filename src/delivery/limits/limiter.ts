@@ -5,6 +5,7 @@ import { isSupported } from "../../storage/backend.ts";
 import type { ClaimedDelivery } from "../../storage/records.ts";
 import { targetKey } from "../../storage/shared/keys.ts";
 import type { StorageTransaction } from "../../storage/storage.ts";
+import { setBounded } from "../../util/bounded_map.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Hold } from "../admission/policy.ts";
 import { reserveForTargets } from "../admission/target_shares.ts";
@@ -188,9 +189,8 @@ export class Limiter {
   /** Leaves the target out of claims for `ms`, because it is at a global limit. */
   #hold(key: string, target: string, ms: number): void {
     const held = this.#heldUntil.get(key) ?? new Map<string, number>();
-    held.delete(target);
-    this.#heldUntil.set(key, held.set(target, this.#core.clock.monotonic() + ms));
-    if (held.size > MAX_TARGETS) held.delete(held.keys().next().value!);
+    setBounded(held, target, this.#core.clock.monotonic() + ms, MAX_TARGETS);
+    this.#heldUntil.set(key, held);
   }
 
   #localRoom(receiver: Receiver, target: string): number {

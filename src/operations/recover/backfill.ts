@@ -6,6 +6,8 @@ import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../..
 import type { Reopening } from "../../storage/records.ts";
 import { isErased } from "../../storage/shared/erased.ts";
 import { logger } from "../../util/log.ts";
+import { bypassThrottle } from "../../util/console_log.ts";
+import { warnOnce } from "../../util/once.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import { rejectUnknownOptions, requireFlag, requireInteger, requireName } from "../../util/validation.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
@@ -161,7 +163,6 @@ class BackfillRun {
   readonly #limiter: BatchRateLimiter;
   readonly #maxBacklog: number;
   readonly #totals = { events: 0, added: 0, suppressed: 0 };
-  #hasWarned = false;
 
   constructor(core: Core, receiver: Receiver, options: BackfillOptions) {
     this.#core = core;
@@ -216,7 +217,9 @@ class BackfillRun {
         // The operator may already have skipped this event. If two failing events have opposite id and write orders,
         // resuming after either would otherwise stop at the other, forever.
         if (start.mayHavePassed?.(header)) {
-          log.warn("backfill skips event {id}: its targets or due time failed, and it precedes the cursor", { id });
+          bypassThrottle(() => {
+            log.warn("backfill skips event {id}: its targets or due time failed, and it precedes the cursor", { id });
+          });
           continue;
         }
         // Committing the earlier events makes it safe to resume after this one.
@@ -254,13 +257,14 @@ class BackfillRun {
     if (limit === Infinity) return;
     const began = clock.monotonic();
     while (await this.#eventLog.backlog(receiver, limit, clock.now()) >= limit) {
-      if (!this.#hasWarned && clock.monotonic() - began >= STALL_WARNING_MS) {
-        this.#hasWarned = true;
-        log.warn(
-          "backfill is waiting until receiver {receiver} has fewer than {limit} due deliveries; " +
-            "check that a relay is running and that the receiver is not paused or blocked",
-          { receiver, limit },
-        );
+      if (clock.monotonic() - began >= STALL_WARNING_MS) {
+        warnOnce(this, "waiting", null, () => {
+          log.warn(
+            "backfill is waiting until receiver {receiver} has fewer than {limit} due deliveries; " +
+              "check that a relay is running and that the receiver is not paused or blocked",
+            { receiver, limit },
+          );
+        });
       }
       await clock.sleep(BACKLOG_POLL_MS, signal);
       signal?.throwIfAborted();

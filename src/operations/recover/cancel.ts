@@ -24,7 +24,7 @@ import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { INTAKE_KEY } from "../../storage/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 const log = logger(["operations"]);
@@ -212,11 +212,12 @@ function warnOfKeylessReceivers(core: Core, receiverKeys: readonly string[]): vo
     const receiver = receivers.get(receiverKey);
     const events = receiver === undefined ? [] : eventsNamedBy(receiver);
     const isKeyless = events.length > 0 && events.every(({ key }) => key === undefined);
-    if (isKeyless && isFirstTime(core, `cancel by key of ${receiverKey}`)) {
+    if (!isKeyless) continue;
+    warnOnce(core, "cancel by key", receiverKey, () => {
       log.warn("cancelling by key finds nothing for receiver {receiver}; give its events the option key", {
         receiver: receiverKey,
       });
-    }
+    });
   }
 }
 

@@ -6,7 +6,7 @@ import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { type Duration, longDuration } from "../../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 import type { PruneBatch, PruneRequest } from "../../storage/operations.ts";
 import { howToForget } from "../shared/declarations.ts";
 import { databaseError, hasSqlState } from "../../storage/shared/errors.ts";
@@ -209,14 +209,15 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
 }
 
 function warnOfKeptEvents(core: Core, app: string, event: string): void {
-  if (!isFirstTime(core, `kept events for ${app}`)) return;
-  const other = app === DEFAULT_APP ? "an application without a name" : "app {app}";
-  log.warn(
-    `events such as {event} outlive this outbox's retention, because ${other} uses the same tables and may need them ` +
-      "longer. Give each application its own schema or prefix, or set the same retention in both. " +
-      howToForget(app, core.identity.app, "{app}"),
-    { event, app },
-  );
+  warnOnce(core, "kept events", app, () => {
+    const other = app === DEFAULT_APP ? "an application without a name" : "app {app}";
+    log.warn(
+      `events such as {event} outlive this outbox's retention, because ${other} uses the same tables and may need them ` +
+        "longer. Give each application its own schema or prefix, or set the same retention in both. " +
+        howToForget(app, core.identity.app, "{app}"),
+      { event, app },
+    );
+  });
 }
 
 /** Where each scan resumes. */

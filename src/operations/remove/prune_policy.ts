@@ -8,7 +8,7 @@ import { MigrationsMissing } from "../../errors.ts";
 import type { DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
 import { rejectionScope } from "../../storage/shared/errors.ts";
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 import {
   arePartsOfOne,
   eventsInUse,
@@ -89,11 +89,11 @@ async function readAnnouncements(core: Core): Promise<LastAnnouncement[]> {
     return await core.storage.applications.lastAnnouncements("background");
   } catch (error) {
     if (rejectionScope(error) !== "statement" || error instanceof MigrationsMissing) throw error;
-    if (isFirstTime(core, "unreadable announcements")) {
+    warnOnce(core, "unreadable announcements", null, () => {
       log.warn(
         "this prune cannot see what other processes need to keep; grant select on the tables receivers and declarations",
       );
-    }
+    });
     return [];
   }
 }

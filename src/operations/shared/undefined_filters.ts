@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 
 const log = logger(["operations"]);
 
@@ -28,11 +28,12 @@ const FILTERS: readonly string[] = [
 export function warnOfUndefinedFilters(core: Core, operation: string, options: object): void {
   for (const [filter, value] of Object.entries(options)) {
     if (value !== undefined || !FILTERS.includes(filter)) continue;
-    if (!isFirstTime(core, `undefined ${filter} to ${operation}`)) continue;
-    log.warn(
-      "the filter {filter} is undefined in a call to {operation}, so it matches everything; give it a value, or " +
-        "leave it out",
-      { filter, operation },
-    );
+    warnOnce(core, "undefined filter", `${filter} to ${operation}`, () => {
+      log.warn(
+        "the filter {filter} is undefined in a call to {operation}, so it matches everything; give it a value, or " +
+          "leave it out",
+        { filter, operation },
+      );
+    });
   }
 }

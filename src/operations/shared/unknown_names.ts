@@ -5,17 +5,30 @@
 import type { Core } from "../../core.ts";
 import type { StorageTransaction } from "../../storage/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";
+import { setBounded } from "../../util/bounded_map.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { MAX_SUBJECTS } from "../../util/once.ts";
+import { stateOf } from "../../util/resettable_state.ts";
 
 const log = logger(["operations"]);
+
+type Kind = "receiver" | "consumer";
+
+const createChecked = (): Record<Kind, Map<string, true>> => ({ receiver: new Map(), consumer: new Map() });
 
 /**
  * Returns the keys that this outbox does not list, and that no earlier call has returned. Each key therefore costs one
  * lookup at most. The command calls this first, because it has its own notice.
  */
 export function takeUncheckedReceivers(core: Core, keys: readonly string[] = []): string[] {
-  return keys.filter((key) => !core.registry.receivers.has(key) && isFirstTime(core, `unknown receiver ${key}`));
+  return takeUnchecked(core, "receiver", keys.filter((key) => !core.registry.receivers.has(key)));
+}
+
+function takeUnchecked(core: Core, kind: Kind, names: readonly string[]): string[] {
+  const checked = stateOf(core, createChecked)[kind];
+  const unchecked = [...new Set(names)].filter((name) => !checked.has(name));
+  for (const name of unchecked) setBounded(checked, name, true, MAX_SUBJECTS);
+  return unchecked;
 }
 
 /**
@@ -50,13 +63,13 @@ export async function warnOfUnknownConsumers(
   operation: string,
   names: readonly string[] = [],
 ): Promise<void> {
-  const unchecked = names.filter((name) => isFirstTime(core, `unknown consumer ${name}`));
+  const unchecked = takeUnchecked(core, "consumer", names);
   await warnUnlessKnown(operation, "consumer", unchecked, () => core.storage.applications.knownConsumers(unchecked));
 }
 
 async function warnUnlessKnown(
   operation: string,
-  kind: "receiver" | "consumer",
+  kind: Kind,
   names: readonly string[],
   readKnown: () => Promise<string[]>,
 ): Promise<void> {

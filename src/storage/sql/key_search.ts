@@ -6,7 +6,7 @@
  * then starts at the key's events.
  */
 import { logger } from "../../util/log.ts";
-import { isFirstTime } from "../../util/once.ts";
+import { warnOnce } from "../../util/once.ts";
 import { text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import type { List } from "./queries/query.ts";
@@ -52,10 +52,12 @@ export async function candidatesOfKey(
     },
   });
   if (choice!.search === "by key") return db.search({ by: "key", key }, raw("true")).source;
-  if (choice!.search === "owed, needs the index" && isFirstTime(db, "key index")) {
-    log.warn("cancelling by key reads over {count} owed deliveries; to make it fast, run: {statement}", {
-      count: MANY_ROWS,
-      statement: db.keyIndex.create,
+  if (choice!.search === "owed, needs the index") {
+    warnOnce(db, "key index", null, () => {
+      log.warn("cancelling by key reads over {count} owed deliveries; to make it fast, run: {statement}", {
+        count: MANY_ROWS,
+        statement: db.keyIndex.create,
+      });
     });
   }
   return owed;

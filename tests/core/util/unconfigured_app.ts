@@ -48,6 +48,16 @@ const scenarios: Record<string, () => unknown> = {
       log.warn(name);
     }
   },
+  async "outbox per request"() {
+    const { cancelDeliveries, createOutbox, event, receiver, requeueDead } = await import("../../../mod.ts");
+    const receivers = [receiver(event("orders.placed"), "hooks", () => {})];
+    for (const _ of [1, 2, 3]) {
+      await using outbox = createOutbox({ storage: await memoryStorage(), receivers });
+      await requeueDead(outbox, { receivers: undefined });
+      const unset: object = { event: undefined, target: undefined };
+      await cancelDeliveries(outbox, { receivers: ["hooks"], ...unset, reason: "closed" });
+    }
+  },
   async cycles() {
     const { event, fire, receiver } = await import("../../../mod.ts");
     const { onCommit, open } = await import("../firing/cycles.ts");

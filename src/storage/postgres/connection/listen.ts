@@ -4,6 +4,7 @@
  */
 import { realSleep } from "../../../util/clock.ts";
 import { errorType, logger } from "../../../util/log.ts";
+import { forgetWarning, warnOnce } from "../../../util/once.ts";
 import type { Connections } from "./connections.ts";
 import { SELF_TEST, type Statements } from "../statements/statements.ts";
 
@@ -53,9 +54,6 @@ class Listener {
   #everListened = false;
   #everReceived = false;
   #receivedAt = -Infinity;
-  /** Each problem is logged once until it clears. */
-  #loggedSilence = false;
-  #loggedFailure = false;
 
   constructor(
     connections: Connections<unknown>,
@@ -116,7 +114,7 @@ class Listener {
 
   #onNotification(payload: string): void {
     this.#everReceived = true;
-    this.#loggedSilence = false;
+    forgetWarning(this, "silence", null);
     this.#receivedAt = performance.now();
     // Notifications may still arrive after the abort.
     if (payload !== SELF_TEST && !this.#signal.aborted) this.#onWake();
@@ -124,7 +122,7 @@ class Listener {
 
   #onSubscribed(): void {
     this.#reconnectDelayMs = this.#times.retry[0];
-    this.#loggedFailure = false;
+    forgetWarning(this, "failure", null);
     // Notifications sent while disconnected were lost.
     if (this.#everListened && !this.#signal.aborted) this.#onWake();
     this.#everListened = true;
@@ -157,26 +155,29 @@ class Listener {
   }
 
   #logSilence(): void {
-    if (this.#loggedSilence) return;
-    this.#loggedSilence = true;
-    const { address } = this.#connections;
-    if (this.#everReceived) {
-      log.warn("LISTEN on {address} stopped receiving notifications; the relay polls while it reconnects", { address });
-      return;
-    }
-    log.warn(
-      "LISTEN on {address} receives no notifications, probably because of a pooler in transaction mode; the relay polls. " +
-        "Use a direct connection for lower latency",
-      { address },
-    );
+    warnOnce(this, "silence", null, () => {
+      const { address } = this.#connections;
+      if (this.#everReceived) {
+        log.warn("LISTEN on {address} stopped receiving notifications; the relay polls while it reconnects", {
+          address,
+        });
+        return;
+      }
+      log.warn(
+        "LISTEN on {address} receives no notifications, probably because of a pooler in transaction mode; the relay polls. " +
+          "Use a direct connection for lower latency",
+        { address },
+      );
+    });
   }
 
   #logFailure(error: unknown): void {
-    if (this.#loggedFailure || this.#signal.aborted) return;
-    this.#loggedFailure = true;
-    log.warn("Cannot LISTEN on {address}: {error}; the relay polls meanwhile", {
-      address: this.#connections.address,
-      error: errorType(error),
+    if (this.#signal.aborted) return;
+    warnOnce(this, "failure", null, () => {
+      log.warn("Cannot LISTEN on {address}: {error}; the relay polls meanwhile", {
+        address: this.#connections.address,
+        error: errorType(error),
+      });
     });
   }
 }

@@ -8,6 +8,7 @@
 import process from "node:process";
 import { readVariable } from "../../../util/environment.ts";
 import { logger } from "../../../util/log.ts";
+import { warnOnce } from "../../../util/once.ts";
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
 import { modeOf, type Security, securityOf } from "./security.ts";
 
@@ -41,15 +42,13 @@ export const securedFactories: WeakSet<object> = new WeakSet();
  * otherwise. Other clients cannot be reconfigured. Each setting that is not applied is logged once.
  */
 export function secureSource<Source>(source: Source, env: Environment = readVariable): Source {
-  const logged = new Set<string>();
   const secure = (client: unknown, remake?: Remake): unknown => {
     const parameters = parametersOf(optionsOf(client) ?? {}, env);
     if (parameters === undefined) return client;
     if (remake && Array.isArray(optionsOf(client)!.host)) client = secureClient(client, remake, parameters);
     else warnIfUnprotected(optionsOf(client)!, parameters);
     for (const warning of parameters.warnings) {
-      if (!logged.has(warning)) log.warn("{warning}", { warning });
-      logged.add(warning);
+      warnOnce(secure, "setting not applied", warning, () => log.warn("{warning}", { warning }));
     }
     return client;
   };

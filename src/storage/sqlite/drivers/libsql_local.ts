@@ -19,7 +19,7 @@ import type {
 } from "./client.ts";
 import type { LibsqlClient, LibsqlResult, LibsqlStatement, LibsqlTransaction } from "./libsql.ts";
 import { borrowed, closeQuietly, copyOf, isTransaction, LibsqlOpenTransaction } from "./libsql_transaction.ts";
-import { isFirstTime } from "../../../util/once.ts";
+import { THIS_PROCESS, warnOnce } from "../../../util/once.ts";
 
 /** Takes the write lock in any database and changes nothing, at the cost of rewriting the header page. */
 const SCHEMALESS_LOCK = "savepoint owed_lock; pragma user_version = 0; rollback to owed_lock; release owed_lock";
@@ -66,13 +66,15 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
     this.#busyTimeoutMs = Number(busy?.timeout ?? 0);
     if (typeof path !== "string" || path === "") return { kind: "memory" };
     // Once per file, because several storages may share it.
-    if (this.#isUnqueued && isFirstTime(LocalLibsql, path)) {
-      log.warn(
-        "the client of {path} is not queued: after SQLITE_BUSY, @libsql/client can lose your application's writes. " +
-          "Wrap every client of this file in queuedClient(), including your application's and your ORM's, and give " +
-          "each a timeout, such as 5000",
-        { path },
-      );
+    if (this.#isUnqueued) {
+      warnOnce(THIS_PROCESS, "unqueued client", path, () => {
+        log.warn(
+          "the client of {path} is not queued: after SQLITE_BUSY, @libsql/client can lose your application's writes. " +
+            "Wrap every client of this file in queuedClient(), including your application's and your ORM's, and give " +
+            "each a timeout, such as 5000",
+          { path },
+        );
+      });
     }
     return { kind: "file", path };
   }
