@@ -91,8 +91,8 @@ groups:
         annotations:
           summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} has missed events
           description: >-
-            A process fired them without listing the receiver. List it everywhere, then run "owed check" for the
-            backfill command. After a rename, silence this for a week instead.
+            A process fired them without listing the receiver. List it everywhere, then run "owed check", which says
+            whether a backfill is safe. After a rename, silence this for a week instead.
 
       - alert: OwedStalled
         expr: max by (job, outbox, receiver) (owed_relay_stalled) > 0

@@ -28,8 +28,8 @@ export function missedEventWatchOf(core: Core): MissedEventWatch {
 class MissedEventWatch {
   readonly #core: Core;
   readonly #searchInPass: UpkeepTask["run"];
-  /** Where each logged gap began, by its listing's name. */
-  #logged = new Map<string, string>();
+  /** Where each logged gap began, and what was advised, by its listing's name. */
+  #logged = new Map<string, { readonly above: string; readonly advice: string }>();
   #isUnfinished = false;
   /** In monotonic time. */
   #dueAt: number;
@@ -81,18 +81,17 @@ class MissedEventWatch {
     }
   }
 
-  /** A gap is logged again only if it now starts earlier, so that the logged command no longer covers it. */
+  /** A gap is logged again only if its logged command is wrong: the gap now starts earlier, or its risks differ. */
   #logNewGaps({ gaps }: MissedEventSearch): void {
+    const previous = this.#logged;
+    this.#logged = new Map();
     for (const gap of gaps) {
-      const loggedStart = this.#logged.get(gap.listing.name);
-      if (loggedStart !== undefined && loggedStart <= gap.above) continue;
-      const { receiverKey: receiver, ...texts } = reportOf(gap);
-      log.warn("receiver {receiver} {what}. {advice} `{command}`", {
-        receiver,
-        event: gap.listing.eventName,
-        ...texts,
-      });
+      const { above, listing: { name, eventName: event } } = gap;
+      const { receiverKey: receiver, what, advice, command } = reportOf(gap, this.#core);
+      this.#logged.set(name, { above, advice });
+      const logged = previous.get(name);
+      if (logged !== undefined && logged.above <= above && logged.advice === advice) continue;
+      log.warn("receiver {receiver} {what}. {advice} `{command}`", { receiver, event, what, advice, command });
     }
-    this.#logged = new Map(gaps.map(({ listing, above }) => [listing.name, above]));
   }
 }

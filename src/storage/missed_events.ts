@@ -7,6 +7,15 @@ export interface ExpectedEvents {
   readonly eventName: string;
   /** Only events that were recorded after this time. */
   readonly listedAt: Instant;
+  /** Whether its deliveries go to fan-out targets. */
+  readonly hasTargets: boolean;
+}
+
+/** A receiver that has a delivery for some event. */
+export interface Recipient {
+  readonly key: string;
+  /** Whether that delivery is for a fan-out target. */
+  readonly hasTargets: boolean;
 }
 
 /** How many events of one name a receiver has a delivery for. Deliveries to fan-out targets are not counted. */
@@ -26,4 +35,9 @@ export interface StorageMissedEvents {
   coverage(range: EventRange): Promise<Coverage[]>;
   /** Returns the ids of the expected events that have no delivery for the receiver, in ascending order. */
   find(range: EventRange, expected: ExpectedEvents): Promise<string[]>;
+  /**
+   * Returns the recipients of the expected events that lack their expected delivery. That includes the receiver itself
+   * if it got such an event before it gained or lost its targets.
+   */
+  otherRecipients(range: EventRange, expected: ExpectedEvents): Promise<Recipient[]>;
 }

@@ -15,7 +15,6 @@ import { LOST_GUARD_HINT, lostGuards } from "../../util/lost_guards.ts";
 import { isInboxLocked, lastingLocks, namingLocks, withLockFinding } from "./locks.ts";
 import { messageFindings } from "./messages.ts";
 import { missedEventFindings } from "../missed/report.ts";
-import { MissedEventSearch } from "../missed/search.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -122,7 +121,7 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
     // These are only `info`, so the verdict need not wait for them.
     ...wasLocked && await isInboxLocked(core) ? [] : await messageFindings(core, inspection.now),
     ...wasLocked ? [] : await keptEventFindings(declarations, core, inspection),
-    ...wasLocked ? [] : await missedEventFindings(new MissedEventSearch(core, declarations, inspection.now), signal),
+    ...wasLocked ? [] : await missedEventFindings(core, declarations, inspection.now, signal),
     // Read after the queries, because some drivers are checked on their first connection.
     ...lostGuards().map(({ level, what }): Finding => ({ id: "G001", level, what, hint: LOST_GUARD_HINT })),
   ];

@@ -33,11 +33,21 @@ export const BACKFILLED = "backfilled";
 /** Why an event that has no delivery need not have been missed. */
 export type Doubt = "no targets" | "deleted successes" | "another application";
 
+/** A receiver that leaves no delivery behind, so that only a firing process's route shows that it ran. */
+export interface UntracedReceiver {
+  readonly key: string;
+  readonly mode: "inline" | "on-commit" | "deletes successes";
+  /** A process that had fired any later would have declared its route again. */
+  readonly untilMs: number;
+}
+
 /** A listing, and which of its events to search. */
 export interface Listing extends ExpectedEvents {
   /** The name of its row. */
   readonly name: string;
   readonly doubt: Doubt | undefined;
+  /** Those of the processes that gave this receiver no delivery. */
+  readonly untraced: readonly UntracedReceiver[];
   /** Events up to this id are no longer reported. */
   readonly above: string;
   /** Events from this id on are not suspected. */
@@ -78,6 +88,17 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
     return hasTargets ? "no targets" : undefined;
   }
 
+  function untracedOf({ receiverKey, eventName }: StoredListing): UntracedReceiver[] {
+    const lacking = routes.filter((route) =>
+      route.eventName === eventName && !route.receiverKeys.includes(receiverKey)
+    );
+    return lacking.flatMap(({ receiverKeys, immediate = [], seenAtMs }) => {
+      const durable = receiverKeys.filter((key) => deleting.has(key))
+        .map((key) => ({ key, mode: "deletes successes" as const }));
+      return [...immediate, ...durable].map((receiver) => ({ ...receiver, untilMs: seenAtMs + DECLARE_EVERY_MS }));
+    });
+  }
+
   return storedListings(records, app).filter(({ stored }) => !stored.hasEnded).map(({ record, stored }) => {
     const doubt = doubtOf(stored);
     const backfill = doubt && backfills.find(({ name }) => name === record.name);
@@ -89,7 +110,9 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
       receiverKey: stored.receiverKey,
       eventName: stored.eventName,
       listedAt: record.lastSeen,
+      hasTargets: stored.hasTargets,
       doubt,
+      untraced: untracedOf(stored),
       above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
       below: suspectedUntilMs === undefined ? ALL_EVENTS.below : lowestIdAt(suspectedUntilMs),
     };
@@ -171,8 +194,17 @@ function profilesOfKind(records: readonly DeclarationRecord[], kind: "fires" | "
     .map((record) => ({ ...JSON.parse(record.definition), app: record.app, seenAtMs: seenAtMs(record) }));
 }
 
+/**
+ * Whether this process lists the receiver as the listing describes it. One that differs in `targets` is another release,
+ * such as one that has retired the key, and cannot judge a backfill.
+ */
+export function isListedHere({ receiverKey, eventName, hasTargets }: Listing, { registry }: Core): boolean {
+  const policy = registry.receiversOf(eventName).find(({ key }) => key === receiverKey)?.policy;
+  return policy?.mode === "durable" && (policy.targets !== undefined) === hasTargets;
+}
+
 /** Whether a profile has this receiver for this event. */
-export function lists({ receivers }: Profile, pair: Pick<Listing, "receiverKey" | "eventName">): boolean {
+function lists({ receivers }: Profile, pair: Pick<Listing, "receiverKey" | "eventName">): boolean {
   return receivers.some(({ key, events }) => key === pair.receiverKey && events.includes(pair.eventName));
 }
 

@@ -1,20 +1,16 @@
 /** Describes missed events in the same words for the log, `check` and the dashboard. */
 import type { Core } from "../../core.ts";
+import type { DeclarationRecord } from "../../storage/applications.ts";
 import { rejectionScope } from "../../storage/shared/errors.ts";
 import { type CommandArgument, owedCommand } from "../../util/command_line.ts";
+import type { Instant } from "../../util/instant.ts";
 import { timeOfId } from "../../util/uuid.ts";
 import { countOf, type Finding } from "../checks/finding.ts";
-import type { Doubt } from "./listings.ts";
+import { risksOf } from "./risks.ts";
 import { type Gap, MissedEventSearch } from "./search.ts";
 
 const CHECK_LIMIT_MS = 5_000;
 const PAGE_LIMIT_MS = 250;
-
-const RISKS: Record<Doubt, string | undefined> = {
-  "no targets": undefined,
-  "deleted successes": "With keepSettled: false, a backfill repeats any that were delivered",
-  "another application": "Another application fires this event too, and a backfill includes its events",
-};
 
 /** A gap, in words. */
 export interface GapReport {
@@ -26,31 +22,46 @@ export interface GapReport {
   readonly command: string;
 }
 
-/** Says what was missed, and how to repair it. */
-export function reportOf(
-  { listing: { receiverKey, eventName, doubt }, above, below, count, isPartial }: Gap,
-): GapReport {
+/** Says what was missed. The command repairs it if no record shows a risk in that, and is otherwise a preview. */
+export function reportOf(gap: Gap, { registry }: Core): GapReport {
+  const { listing: { receiverKey, eventName, doubt }, above, below, count, isPartial } = gap;
   const since = timeOfId(above).toISOString();
   const events = `${isPartial ? "at least " : ""}${countOf(count, `"${eventName}" event`)} since ${since}`;
-  const risk = doubt && RISKS[doubt];
   const args: CommandArgument[] = [["--receiver", receiverKey], ["--event", eventName], ["--since", since]];
-  // Otherwise the range stays open, so that a command that was logged during a deploy also repairs the rest of it.
-  if (risk) args.push(["--until", timeOfId(below).toISOString()]);
+  const firstStep = `List "${receiverKey}" in every process that fires the event, and let the old ones stop`;
+  const risks = risksOf(gap, registry);
+  if (risks.length === 0) {
+    return {
+      receiverKey,
+      what: `missed ${events}, because a firing process did not list it`,
+      // Nothing records the work that an application does outside its receivers.
+      advice: `${firstStep}. Did they do its work another way, such as inline or in their own code? If not, run`,
+      // The range stays open, so that a command that was logged during a deploy also repairs the rest of it.
+      command: owedCommand("backfill", ...args),
+    };
+  }
+  args.push(["--until", timeOfId(below).toISOString()]);
   if (doubt === "deleted successes") args.push("--allow-repeats");
   return {
     receiverKey,
-    what: `${doubt ? "may have missed" : "missed"} ${events}, because a firing process did not list it`,
-    advice: `List it in every process that fires the event, and let the old ones stop. ${risk ? `${risk}. ` : ""}` +
-      "Unless the work was done under another key or mode, as before a rename, run",
-    command: owedCommand("backfill", ...args),
+    what: `may have missed ${events}`,
+    advice: `${risks.join(". ")}. ${firstStep}. Remove --dry-run only if a backfill is safe. ` +
+      "To preview one for the events found so far, run",
+    command: owedCommand("backfill", ...args, "--dry-run"),
   };
 }
 
 /** Runs the search for `check`, without saving it. */
-export async function missedEventFindings(search: MissedEventSearch, signal?: AbortSignal): Promise<Finding[]> {
+export async function missedEventFindings(
+  core: Core,
+  declarations: readonly DeclarationRecord[],
+  now: Instant,
+  signal?: AbortSignal,
+): Promise<Finding[]> {
+  const search = new MissedEventSearch(core, declarations, now);
   await search.run(CHECK_LIMIT_MS, signal).catch(ignoreMissingPrivilege);
   signal?.throwIfAborted();
-  const texts = search.gaps.map(reportOf).map(({ receiverKey, what, advice, command }) => ({
+  const texts = search.gaps.map((gap) => reportOf(gap, core)).map(({ receiverKey, what, advice, command }) => ({
     what: `receiver "${receiverKey}" ${what}`,
     hint: `${advice} \`${command}\``,
   }));
@@ -67,7 +78,7 @@ export async function missedEventFindings(search: MissedEventSearch, signal?: Ab
 export async function currentGapReports(core: Core): Promise<GapReport[]> {
   const search = await MissedEventSearch.load(core);
   await search.run(PAGE_LIMIT_MS).catch(ignoreMissingPrivilege);
-  return search.gaps.map(reportOf);
+  return search.gaps.map((gap) => reportOf(gap, core));
 }
 
 /** A role that was made for an earlier release must keep working. It still sees the stored gaps. */

@@ -10,13 +10,13 @@
 import type { Core } from "../../core.ts";
 import type { Declaration, DeclarationRecord } from "../../storage/applications.ts";
 import type { EventRange } from "../../storage/event_log.ts";
+import type { Recipient } from "../../storage/missed_events.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { realTimers } from "../../util/clock.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import type { Instant } from "../../util/instant.ts";
 import { lowestIdAt, timeOfId } from "../../util/uuid.ts";
-import { profileOf } from "../shared/declarations.ts";
-import { type Listing, listingChanges, listingsIn, lists, REPORTED_FOR_MS } from "./listings.ts";
+import { isListedHere, type Listing, listingChanges, listingsIn, REPORTED_FOR_MS } from "./listings.ts";
 
 const PROGRESS = "missed events";
 /** The events that one query reads. */
@@ -33,6 +33,8 @@ interface Extent extends Pick<EventRange, "above" | "below"> {
   readonly count: number;
   /** Whether the count stopped before the end of the range. */
   readonly isPartial: boolean;
+  /** Who got those events instead. Undefined in a gap that release 0.7.0 has saved, until it is counted. */
+  readonly recipients?: readonly Recipient[] | undefined;
 }
 
 /** The events of one name that a receiver has missed. */
@@ -87,8 +89,7 @@ export class MissedEventSearch {
 
   /** The gaps of the receivers that this process lists. Before `run`, they are as the last saved search left them. */
   get gaps(): Gap[] {
-    const profile = profileOf(this.#core);
-    return [...this.#gaps].filter(([listing, { count }]) => count > 0 && lists(profile, listing))
+    return [...this.#gaps].filter(([listing, { count }]) => count > 0 && isListedHere(listing, this.#core))
       .map(([listing, gap]) => ({ ...gap, listing, isPartial: gap.isPartial || !this.#isComplete }))
       .sort(({ listing: a }, { listing: b }) =>
         a.receiverKey.localeCompare(b.receiverKey) || a.eventName.localeCompare(b.eventName)
@@ -157,29 +158,46 @@ export class MissedEventSearch {
 
   async #extendGap(listing: Listing, window: EventRange): Promise<void> {
     const range = { ...window, above: higher(window.above, listing.above), below: lower(window.below, listing.below) };
-    const ids = range.above < range.below ? await this.#core.storage.missedEvents.find(range, listing) : [];
-    if (ids.length === 0) return;
+    if (range.above >= range.below) return;
+    const ids = await this.#core.storage.missedEvents.find(range, listing);
     const known = this.#gaps.get(listing);
+    if (ids.length === 0) {
+      // A command with an open range would reach these events too.
+      if (known) {
+        this.#gaps.set(listing, { ...known, recipients: await this.#addRecipients(known.recipients, range, listing) });
+      }
+      return;
+    }
     this.#gaps.set(listing, {
       above: lower(boundBefore(ids[0]!), known?.above ?? ALL_EVENTS.below),
       below: higher(boundAfter(ids.at(-1)!), known?.below ?? ALL_EVENTS.above),
       count: ids.length,
       isPartial: true,
+      recipients: await this.#addRecipients(known?.recipients, range, listing),
     });
   }
 
   /** Counts a gap, and moves its start past the events that have been repaired. */
-  async #count(listing: Listing, { above, below }: Extent): Promise<void> {
+  async #count(listing: Listing, { above, below, recipients }: Extent): Promise<void> {
     const ids: string[] = [];
     let windows = 0;
     const goesOn = (): boolean => this.#hasTime() && windows < COUNTED_WINDOWS;
     const reached = await this.#scan(above, below, goesOn, async (window) => {
       ids.push(...await this.#core.storage.missedEvents.find(window, listing));
-      if (ids.length > 0) windows++;
+      if (ids.length === 0) return;
+      windows++;
+      recipients = await this.#addRecipients(recipients, window, listing);
     });
     const isPartial = reached < below;
     if (ids.length === 0 && !isPartial) return void this.#gaps.delete(listing);
-    this.#gaps.set(listing, { above: ids[0] ? boundBefore(ids[0]) : reached, below, count: ids.length, isPartial });
+    const start = ids[0] ? boundBefore(ids[0]) : reached;
+    this.#gaps.set(listing, { above: start, below, count: ids.length, isPartial, recipients });
+  }
+
+  /** Recipients add up over searches, because a count reads only the start of a large gap. */
+  async #addRecipients(known: Extent["recipients"] = [], range: EventRange, listing: Listing): Promise<Recipient[]> {
+    const all = [...known, ...await this.#core.storage.missedEvents.otherRecipients(range, listing)];
+    return [...new Map(all.map((recipient) => [`${recipient.hasTargets} ${recipient.key}`, recipient])).values()];
   }
 
   /** Reads a range by windows, and returns the id that it has reached. */

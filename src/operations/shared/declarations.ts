@@ -44,10 +44,13 @@ export interface StoredListing {
   readonly hasEnded?: true;
 }
 
-/** The definition of a `ROUTE` row: an event, and the durable receivers that a firing process lists for it. */
+/** The definition of a `ROUTE` row: an event, and the receivers that a firing process lists for it. */
 export interface StoredRoute {
   readonly eventName: string;
+  /** The durable receivers. */
   readonly receiverKeys: readonly string[];
+  /** The others. Omitted if there are none, and always by release 0.7.0. */
+  readonly immediate?: readonly { readonly key: string; readonly mode: "inline" | "on-commit" }[] | undefined;
 }
 
 /** The parts of an outbox that its declarations are made from. */
@@ -147,15 +150,18 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
       name: key,
       definition: JSON.stringify({ onDead: registry.receivers.get(key)!.policy.onDead }),
     })),
-    ...role === "delivers" ? listingsOf(declarant) : routesOf(profile),
+    ...role === "delivers" ? listingsOf(declarant) : routesOf(declarant),
     ...settings.keepSettled ? [] : runHere.map(deletesSuccessesOf),
   ];
 }
 
-function routesOf({ events, receivers }: Profile): Declaration[] {
-  return events.map((eventName) => {
-    const receiverKeys = receivers.filter((receiver) => receiver.events.includes(eventName)).map(({ key }) => key);
-    const definition = JSON.stringify({ eventName, receiverKeys } satisfies StoredRoute);
+function routesOf({ registry }: Declarant): Declaration[] {
+  return [...registry.events.keys()].map((eventName) => {
+    const receivers = registry.receiversOf(eventName).toSorted((a, b) => a.key < b.key ? -1 : 1);
+    const receiverKeys = receivers.filter(({ policy }) => policy.mode === "durable").map(({ key }) => key);
+    const immediate = receivers.flatMap(({ key, policy: { mode } }) => mode === "durable" ? [] : [{ key, mode }]);
+    const route: StoredRoute = { eventName, receiverKeys, immediate: immediate.length > 0 ? immediate : undefined };
+    const definition = JSON.stringify(route);
     return { kind: ROUTE, name: createHash("sha256").update(definition).digest("hex"), definition };
   });
 }

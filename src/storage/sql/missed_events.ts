@@ -1,6 +1,6 @@
 import type { EventRange } from "../event_log.ts";
 import type { StorageMissedEvents } from "../missed_events.ts";
-import { integer, nullable, text } from "./columns.ts";
+import { flag, integer, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { type Sql, sql } from "./template.ts";
@@ -55,5 +55,26 @@ export function missedEventsOn(runner: Runner): StorageMissedEvents {
       });
       return events.map(({ id }) => id).sort();
     },
+
+    otherRecipients: (range, { receiverKey, eventName, listedAt, hasTargets }) =>
+      reader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select distinct delivery.receiver_key, delivery.target <> '' as has_targets
+              from (
+                select fired.id
+                from ${deliverable(range)} fired
+                  ${db.leftJoinDeliveries("fired")}
+                    and delivery.receiver_key = ${receiverKey}
+                    and ${hasTargets ? sql`delivery.target <> ''` : sql`delivery.target = ''`}
+                where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null
+              ) lacking
+                ${db.leftJoinDeliveries("lacking")}
+              where delivery.receiver_key is not null
+            ) recipient`,
+        columns: { key: text("recipient.receiver_key"), hasTargets: flag("recipient.has_targets") },
+      }),
   };
 }

@@ -44,6 +44,7 @@ import { handlerMistakeCases } from "./retry/handler_mistakes.ts";
 import { undefinedFilterCases } from "./operations/undefined_filters.ts";
 import { unknownNameCases } from "./operations/unknown_names.ts";
 import { lateFailureCases } from "./maintenance/late_failures.ts";
+import { missedAdviceCases } from "./maintenance/missed_advice.ts";
 import { missedEventCases } from "./maintenance/missed_events.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
@@ -235,6 +236,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "the steps of a prune": pruneStepCases,
   "pruning after a late failure": lateFailureCases,
   "missed events": missedEventCases,
+  "advice on missed events": missedAdviceCases,
   "applications that share tables": sharedTableCases,
   "the relay's prune": sweepCases,
   quietReceivers: quietCases,

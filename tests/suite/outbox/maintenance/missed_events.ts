@@ -2,15 +2,10 @@ import assert from "node:assert/strict";
 import {
   anyEvent,
   backfill,
-  checkOutbox,
   type CreateOutboxOptions,
   deliverPending,
   deliverTask,
-  type Duration,
   erase,
-  event,
-  type Finding,
-  type Outbox,
   type Receiver,
   receiver,
   suppressed,
@@ -19,95 +14,20 @@ import {
 import { coreOf } from "../../../../src/core.ts";
 import { createDashboard } from "../../../../src/dashboard/mod.ts";
 import { MissedEventSearch } from "../../../../src/operations/missed/search.ts";
-import { buildOutbox } from "../../../../src/outbox.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { PARTLY_PRUNED_SECONDS } from "../../../../src/storage/sql/prune.ts";
-import { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { realSleep } from "../../../../src/util/clock.ts";
-import { uuidv7 } from "../../../../src/util/uuid.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { backgroundWork } from "../../../support/relay.ts";
-import { type Case, type Cases, type Given, upTo } from "../given.ts";
+import { type Case, type Cases, upTo } from "../given.ts";
 import { scrape } from "../http/metrics.ts";
+import { findings, follow, followWithoutDryRun, FORGETFUL, gaps, inShop, Placed, Viewed } from "./missed_shop.ts";
 
-const Placed = event<number>("order.placed");
-const Viewed = event<number>("page.viewed");
 const nothing = (): void => {};
 const mail = receiver(Placed, "mail", nothing);
 const points = receiver(Placed, "points", nothing);
 const targeted = receiver(Placed, "points", nothing, { targets: (n) => n === 1 ? [] : ["a"] });
-const FORGETFUL = { settings: { keepSettled: false } };
 const TOKEN = "correct-horse-battery";
-
-/** Processes that share a manual clock, which also dates the ids of their events. */
-class Shop {
-  readonly clock = new ManualClock(new Date("2024-01-01T00:00:00Z"));
-  readonly #given: Given;
-
-  constructor(given: Given) {
-    this.#given = given;
-  }
-
-  process(receivers: Receiver[], options: Partial<CreateOutboxOptions> = {}): Outbox {
-    return buildOutbox({ storage: this.#given.storage, receivers, events: [Placed, Viewed], ...options }, this.clock);
-  }
-
-  /** A process that has run one pass. */
-  async worker(receivers: Receiver[], options: Partial<CreateOutboxOptions> = {}): Promise<Outbox> {
-    const outbox = this.process(receivers, options);
-    await this.pass(outbox);
-    return outbox;
-  }
-
-  async pass(outbox: Outbox, after: Duration = { minutes: 1 }): Promise<void> {
-    this.clock.advance(after);
-    await deliverPending(outbox);
-    await backgroundWork(outbox);
-  }
-
-  /** `openForMs` dates the ids earlier, as if their transaction had taken that long to commit. */
-  async fire(outbox: Outbox, count: number, { type = Placed, openForMs = 0 } = {}): Promise<string[]> {
-    this.clock.advance({ seconds: 1 });
-    const { now } = Date;
-    Date.now = () => this.clock.date.getTime() - openForMs;
-    try {
-      return await this.#given.fire(outbox, ...upTo(count).map((n) => type(n)));
-    } finally {
-      Date.now = now;
-      // Ids follow a clock backwards only after a large step.
-      uuidv7();
-      await backgroundWork(outbox);
-    }
-  }
-
-  get warnings(): string[] {
-    return this.#given.logs.lines("warning").filter((line) => line.includes("missed"));
-  }
-
-  async assertSilent(worker: Outbox): Promise<void> {
-    await this.pass(worker);
-    assert.deepEqual([await gaps(worker), this.warnings], [[], []]);
-  }
-}
-
-const inShop = (test: (shop: Shop, given: Given) => Promise<void>): Case => (given) => test(new Shop(given), given);
-
-async function findings(outbox: Outbox): Promise<Finding[]> {
-  return (await checkOutbox(outbox)).filter(({ id }) => id === "R005");
-}
-
-/** Each finding in short, such as "points missed 3". */
-async function gaps(outbox: Outbox): Promise<string[]> {
-  return (await findings(outbox)).map(({ what }) => what.replace(/^receiver "(.+?)" (.*?\d+) .*/, "$1 $2"));
-}
-
-/** Does what the command in a text says, and returns how many deliveries that added. */
-async function follow(outbox: Outbox, text: string): Promise<number> {
-  const option = (name: string): string | undefined => new RegExp(`--${name} ([^ \`]+)`).exec(text)?.[1];
-  const [since, until] = [option("since"), option("until")].map((time) => time ? new Date(time) : undefined);
-  const options = { events: [option("event")!], since, until, allowRepeats: text.includes("--allow-repeats") };
-  return (await backfill(outbox, option("receiver")!, options)).added;
-}
 
 export const missedEventCases: Cases = {
   "a gap is logged once, and that command repairs all of it and nothing else": inShop(async (shop, given) => {
@@ -334,7 +254,7 @@ export const missedEventCases: Cases = {
     await shop.fire(old, 3);
     await shop.pass(worker);
     assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
-    assert.equal(await follow(worker, shop.warnings[0]!), 2);
+    assert.equal(await followWithoutDryRun(worker, shop.warnings[0]!), 2);
     await shop.fire(worker, 2);
     assert.deepEqual(await gaps(worker), []);
   }),
@@ -382,7 +302,7 @@ function byDeclarations(
     await shop.fire(shop.process([mail, added], options), 2);
     await shop.pass(worker);
     assert.deepEqual(await gaps(worker), [`points may have missed ${counts.suspected}`]);
-    assert.equal(await follow(worker, shop.warnings[0]!), counts.added);
+    assert.equal(await followWithoutDryRun(worker, (await findings(worker))[0]!.hint), counts.added);
     await shop.pass(worker);
     assert.deepEqual(await gaps(worker), []);
   });
