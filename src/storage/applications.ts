@@ -4,6 +4,13 @@ import type { StorageTransaction } from "./transaction.ts";
 
 /** The kind of declaration whose `lastSeen` moves only if its definition changes, and so says since when it holds. */
 export const LISTING = "listing";
+/** Begins the kinds of declaration that name an application's events. Nothing reads their `lastSeen`. */
+export const EVENT_KIND_PREFIX = "event ";
+
+/** An SQL condition: whether a stored declaration stays as it is when it is declared again without a change. */
+export function keepsItsTime(row: string): string {
+  return `(${row}.kind = '${LISTING}' or ${row}.kind like '${EVENT_KIND_PREFIX}%')`;
+}
 
 /** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
 export interface Declaration {
@@ -17,7 +24,7 @@ export interface Declaration {
 /** A stored declaration. It stays until it is replaced, because an application may run only once a year. */
 export interface DeclarationRecord extends Declaration {
   readonly app: string;
-  /** When it was last written; but see `LISTING`. */
+  /** When it was last written; but see `keepsItsTime`. */
   readonly lastSeen: Instant;
 }
 

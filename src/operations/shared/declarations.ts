@@ -9,6 +9,7 @@ import type { OnDead } from "../../declaration/receiver_options.ts";
 import {
   type Declaration,
   type DeclarationRecord,
+  EVENT_KIND_PREFIX,
   type LastAnnouncement,
   LISTING,
 } from "../../storage/applications.ts";
@@ -62,7 +63,10 @@ export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | 
 export const DECLARE_EVERY_MS = 3_600_000;
 /** The kind of the row of a receiver that some process runs with `keepSettled: false`. */
 export const DELETES_SUCCESSES = "deletes successes";
-/** Each different route has its own row of this kind, so a new release does not hide what the old one still fires. */
+/**
+ * Each different route has its own row of this kind, so a new release does not hide what the old one still fires. It is
+ * rewritten even if unchanged, because the search for missed events compares its exact time with a listing's.
+ */
 export const ROUTE = "route";
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
@@ -74,7 +78,7 @@ const RECENT_MICROS = 25n * 3_600_000_000n;
  * the latest retention applies, but these rows add up. MySQL limits a kind to 32 characters.
  */
 function eventKindOf(role: Role, profileName: string): string {
-  return `event ${role} ${profileName.slice(0, 16)}`.trimEnd();
+  return `${EVENT_KIND_PREFIX}${role} ${profileName.slice(0, 16)}`.trimEnd();
 }
 
 /** This process's own profile. Its lists are sorted, so that equal profiles are equal values. */

@@ -8,7 +8,7 @@ import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
-import { LISTING } from "../../applications.ts";
+import { keepsItsTime } from "../../applications.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
 
@@ -110,7 +110,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         values ${rows} as incoming
         on duplicate key update
           last_seen = if(
-            incoming.kind = ${LISTING} and incoming.definition = ${tables.declarations}.definition,
+            ${raw(keepsItsTime("incoming"))} and incoming.definition = ${tables.declarations}.definition,
             ${tables.declarations}.last_seen,
             incoming.last_seen
           ),

@@ -1,5 +1,5 @@
 /** Postgres's statements for `OutboxQueries`, which says what each is for. `releaseUnknown` is in `settle.ts`. */
-import { type Declaration, LISTING } from "../../applications.ts";
+import { type Declaration, keepsItsTime } from "../../applications.ts";
 import { INTAKE_KEY } from "../../intake.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
@@ -114,7 +114,7 @@ export function queryStatements(owed: string) {
         order by declaration.kind, declaration.name
         on conflict (app, kind, name) do update
         set last_seen = excluded.last_seen, definition = excluded.definition
-        where existing.kind <> '${LISTING}' or existing.definition <> excluded.definition`,
+        where not ${keepsItsTime("existing")} or existing.definition <> excluded.definition`,
     }),
 
     /**

@@ -1,5 +1,5 @@
 /** SQLite's statements for `OutboxQueries`, which says what each is for. */
-import { type Declaration, LISTING } from "../../applications.ts";
+import { type Declaration, keepsItsTime } from "../../applications.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
@@ -99,7 +99,7 @@ export function queryStatements({ events, deliveries, receivers: announcements, 
         where true
         on conflict (app, kind, name) do update
         set last_seen = excluded.last_seen, definition = excluded.definition
-        where existing.kind <> '${LISTING}' or existing.definition <> excluded.definition`,
+        where not ${keepsItsTime("existing")} or existing.definition <> excluded.definition`,
     }),
   } satisfies SomeStatements;
 }

@@ -269,6 +269,23 @@ export const missedEventCases: Cases = {
     },
   ),
 
+  "with keepSettled: false, an old release is noticed although its route is only seconds old": inShop(async (shop) => {
+    await shop.fire(shop.process([mail], FORGETFUL), 1);
+    const worker = shop.process([mail, points], FORGETFUL);
+    await shop.pass(worker, { seconds: 1 });
+    await shop.fire(shop.process([mail], FORGETFUL), 3);
+    await shop.fire(worker, 1);
+    assert.deepEqual(await gaps(worker), ["points may have missed 3"]);
+  }),
+
+  "a new outbox rewrites its profile and routes, but not the rows of its events": inShop(async (shop) => {
+    await shop.fire(shop.process([mail]), 1);
+    await shop.fire(shop.process([mail]), 1);
+    const rows = await coreOf(shop.process([mail]), "read").storage.applications.declarations();
+    const rewritten = rows.filter(({ lastSeen }) => lastSeen === shop.clock.now()).map(({ kind }) => kind);
+    assert.deepEqual([rows.length, rewritten.sort()], [5, ["fires", "route", "route"]]);
+  }),
+
   "with keepSettled: false, a replica that starts later does not extend a gap": inShop(async (shop) => {
     const worker = await shop.worker([mail, points], FORGETFUL);
     await shop.fire(shop.process([mail], FORGETFUL), 3);
