@@ -1,7 +1,8 @@
 /**
  * Keeps a context's `key` and `actor`, which may be personal data, out of logs. They must be enumerable for
  * `{ ...ctx }`, so they are accessors, which consoles do not call, and `toJSON` leaves them out. An inspection hook
- * would not do, because `console.dir` ignores it.
+ * would not do, because `console.dir` ignores it. A field without a value is plain, because defining an accessor costs
+ * every delivery time and memory.
  *
  * @module
  */
@@ -22,10 +23,14 @@ interface Holder {
 const [KEY, ACTOR] = [accessorOf("key"), accessorOf("actor")];
 
 /** Adds the fields to a context. Its class must only `declare` them, and use {@linkcode loggedFields} in `toJSON`. */
-export function defineUnloggedFields(context: object, fields: UnloggedFields): void {
-  Object.defineProperty(context, VALUES, { value: () => fields, configurable: true });
-  if ("key" in fields) Object.defineProperty(context, "key", KEY);
-  if ("actor" in fields) Object.defineProperty(context, "actor", ACTOR);
+export function defineUnloggedFields(context: UnloggedFields, fields: UnloggedFields): void {
+  const { key, actor } = fields;
+  if (key !== undefined || actor !== undefined) holdValues(context, fields);
+  if (key !== undefined) Object.defineProperty(context, "key", KEY);
+  else context.key = undefined;
+  if (actor !== undefined) Object.defineProperty(context, "actor", ACTOR);
+  // A consumer's context has no actor.
+  else if ("actor" in fields) context.actor = undefined;
 }
 
 /** Copies a context's other fields. */
@@ -42,8 +47,11 @@ function accessorOf(name: keyof UnloggedFields): PropertyDescriptor {
     },
     set(this: Holder, value: string | undefined): void {
       // New values, so that an object that inherits from a context does not change that context.
-      const fields = { ...this[VALUES](), [name]: value };
-      Object.defineProperty(this, VALUES, { value: () => fields, configurable: true });
+      holdValues(this, { ...this[VALUES](), [name]: value });
     },
   };
+}
+
+function holdValues(context: object, fields: UnloggedFields): void {
+  Object.defineProperty(context, VALUES, { value: () => fields, configurable: true });
 }

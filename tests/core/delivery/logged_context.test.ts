@@ -17,15 +17,15 @@ import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker, testOutbox } from "../../../src/testing/mod.ts";
 
 const [KEY, ACTOR] = ["buyer@example.com", "clerk@example.com"];
-const Joined = event<{ email: string }>("users.joined", { key: ({ email }) => email, private: ["email"] });
 
 interface Context {
   key?: string | undefined;
   actor?: string | undefined;
 }
 
-/** One context of each kind, for an event with a key and an actor. */
-async function collectContexts(): Promise<Record<string, Context>> {
+/** One context of each kind, by default for an event with a key and an actor. */
+async function collectContexts({ key, actor }: Context = { key: KEY, actor: ACTOR }): Promise<Record<string, Context>> {
+  const Joined = event<{ email: string }>("users.joined", { ...key && { key: () => key }, private: ["email"] });
   const contexts: Record<string, Context> = {};
   const keep = (kind: string) => (_: unknown, ctx: object): string[] => {
     contexts[kind] = ctx;
@@ -49,7 +49,7 @@ async function collectContexts(): Promise<Record<string, Context>> {
       return next();
     },
   }));
-  await attributed({ actor: ACTOR }, () => outbox.transaction((tx) => fire(tx, Joined({ email: KEY }))));
+  await attributed(actor ? { actor } : {}, () => outbox.transaction((tx) => fire(tx, Joined({ email: KEY }))));
   await drainOutbox(outbox);
   const handlers = { "users.joined": handle(Joined, keep("consumer")) };
   await receiveMessage(consumer("billing", { outbox, handlers }), broker.published[0]!);
@@ -93,3 +93,16 @@ it("assigning an actor changes only the object that it is assigned to", async ()
   ctx.actor = "admin";
   assert.equal({ ...ctx }.actor, "admin");
 });
+
+for (const fields of [{ key: KEY }, { actor: ACTOR }, {}] as Context[]) {
+  it(`a context with ${Object.keys(fields)[0] ?? "neither key nor actor"} hides only a field that has a value`, async () => {
+    const { batch: _, consumer: _consumer, ...contexts } = await collectContexts(fields);
+    for (const [kind, ctx] of Object.entries(contexts)) {
+      assert.doesNotMatch(inspect(ctx, { depth: null }) + JSON.stringify(ctx), /@example/, kind);
+      for (const name of ["key", "actor"] as const) {
+        const { get, enumerable } = Object.getOwnPropertyDescriptor(ctx, name)!;
+        assert.deepEqual([ctx[name], get !== undefined, enumerable], [fields[name], name in fields, true], kind);
+      }
+    }
+  });
+}
