@@ -8,6 +8,8 @@ export interface Shape {
   readonly routed?: boolean;
   /** The number of ordering keys over which the jobs are spread. Without it, they are unordered. */
   readonly keys?: number;
+  /** Whether each event has a key although the jobs are unordered. Only owed supports it. */
+  readonly unorderedKeys?: boolean;
   /** Whether jobs are isolated by `Job.target`: owed's targets, or pg-boss's groups. */
   readonly targets?: boolean;
   /** Sends every job to this many targets instead. Only owed supports it. */

@@ -47,8 +47,19 @@ export const workloads: readonly Workload[] = [
     run: draining(({ perSecond, peakMegabytes }) => ({ drain: perSecond, memory: peakMegabytes })),
   },
   {
+    name: "drain-keyed",
+    description: "the same with a key on each event, which a context must keep out of logs",
+    costs: ["memory-keyed"],
+    n: 150_000,
+    names: ["owed"],
+    run: draining(
+      ({ perSecond, peakMegabytes }) => ({ "drain-keyed": perSecond, "memory-keyed": peakMegabytes }),
+      { unorderedKeys: true },
+    ),
+  },
+  {
     name: "drain-10x",
-    description: "the same with n jobs and with ten times as many; share-10x: the second rate divided by the first",
+    description: "drain with n jobs and with ten times as many; share-10x: the second rate divided by the first",
     costs: ["memory-1x", "memory-10x"],
     n: 150_000,
     names: ["owed"],

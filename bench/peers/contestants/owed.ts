@@ -43,6 +43,11 @@ function postgresJs(postgres: typeof Postgres): Driver {
   };
 }
 
+function keyOption(shape: Shape): { key?: (job: Job) => string } {
+  if (shape.unorderedKeys) return { key: ({ id }) => `key${id}` };
+  return shape.keys ? { key: (job) => keyOf(job, shape) } : {};
+}
+
 function targetsOption({ targets, targetsPerJob }: Shape): { targets?: (job: Job) => string[] } {
   if (targetsPerJob) return { targets: () => Array.from({ length: targetsPerJob }, (_, i) => `customer${i}`) };
   return targets ? { targets: (job) => [targetOf(job)] } : {};
@@ -60,7 +65,7 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
   const eventsOf = (shape: Shape) =>
     Array.from(
       { length: shape.routed ? shape.receivers : 1 },
-      (_, i) => event<Job>(`bench.job${i + 1}_fired`, shape.keys ? { key: (job) => keyOf(job, shape) } : {}),
+      (_, i) => event<Job>(`bench.job${i + 1}_fired`, keyOption(shape)),
     );
 
   function receiversOf(events: ReturnType<typeof eventsOf>, shape: Shape, received: Received): Owed.Receiver[] {
