@@ -18,32 +18,39 @@ const encoder = new TextEncoder();
  * @throws {PayloadRefused} naming the path, what was expected and the type received; never the value
  */
 export function encodePayload(eventName: string, payload: unknown, limits: PayloadLimits): string {
-  check(payload, eventName, null, "", limits.maxDepth);
+  check(payload, { eventName, limits, minBytes: 0 }, null, "");
   const text = JSON.stringify(payload);
   // A UTF-16 code unit takes at most three UTF-8 bytes, so most payloads need no exact count.
   if (text.length * 3 > limits.maxBytes) {
     const bytes = encoder.encode(text).length;
-    if (bytes > limits.maxBytes) {
-      throw new PayloadRefused(
-        eventName,
-        "",
-        `takes ${bytes} bytes, expected at most ${limits.maxBytes}: fire a fact, not a copy of the object`,
-      );
-    }
+    if (bytes > limits.maxBytes) throw sizeError(eventName, bytes, limits);
   }
   return text;
+}
+
+/** The state of one payload's check. */
+interface Walk {
+  readonly eventName: string;
+  readonly limits: PayloadLimits;
+  /** The values visited so far take at least this many bytes as JSON. */
+  minBytes: number;
 }
 
 /** A linked list of a value's enclosing containers, innermost first. Null at the root. */
 type Parent = { readonly container: object; readonly key: Key; readonly parent: Parent; readonly depth: number } | null;
 type Key = string | number;
 
-function check(value: unknown, eventName: string, parent: Parent, key: Key, maxDepth: number): void {
+function check(value: unknown, walk: Walk, parent: Parent, key: Key): void {
+  const { eventName, limits } = walk;
+  // A value is written out once for each reference to it, so a few arrays that share their children can take years.
+  if (walk.minBytes > limits.maxBytes) throw sizeError(eventName, "too many", limits);
+  // Its first character, and the comma or bracket that follows it.
+  walk.minBytes += parent === null ? 1 : 2;
   switch (typeof value) {
     case "boolean":
       return;
     case "string":
-      return checkString(value, eventName, parent, key);
+      return checkString(value, walk, parent, key);
     case "number":
       if (Number.isFinite(value)) return;
       throw payloadError(
@@ -54,7 +61,7 @@ function check(value: unknown, eventName: string, parent: Parent, key: Key, maxD
       );
     case "object":
       if (value === null) return;
-      return checkContainer(value, eventName, parent, key, maxDepth);
+      return checkContainer(value, walk, parent, key);
     case "bigint":
       throw payloadError(eventName, parent, key, "must be JSON, got a bigint: fire it as a string");
     case "undefined":
@@ -69,7 +76,8 @@ function check(value: unknown, eventName: string, parent: Parent, key: Key, maxD
   }
 }
 
-function checkContainer(container: object, eventName: string, parent: Parent, key: Key, maxDepth: number): void {
+function checkContainer(container: object, walk: Walk, parent: Parent, key: Key): void {
+  const { eventName, limits: { maxDepth } } = walk;
   for (let ancestor = parent; ancestor !== null; ancestor = ancestor.parent) {
     if (ancestor.container === container) throw payloadError(eventName, parent, key, "must be a tree, got a cycle");
   }
@@ -80,7 +88,7 @@ function checkContainer(container: object, eventName: string, parent: Parent, ke
   const here = { container, key, parent, depth };
   if (Array.isArray(container)) {
     // Iterate by index to reject holes, which JSON would turn into null.
-    for (let i = 0; i < container.length; i++) check(container[i], eventName, here, i, maxDepth);
+    for (let i = 0; i < container.length; i++) check(container[i], walk, here, i);
     return;
   }
   if (!isPlainObject(container)) {
@@ -99,17 +107,24 @@ function checkContainer(container: object, eventName: string, parent: Parent, ke
   for (const name of Object.keys(container)) {
     const value = container[name];
     if (value === undefined) continue;
-    checkString(name, eventName, here, name);
-    check(value, eventName, here, name, maxDepth);
+    checkString(name, walk, here, name);
+    check(value, walk, here, name);
   }
 }
 
-function checkString(text: string, eventName: string, parent: Parent, key: Key): void {
+function checkString(text: string, walk: Walk, parent: Parent, key: Key): void {
+  const { eventName } = walk;
+  walk.minBytes += text.length;
   // Postgres cannot store NUL or lone surrogates; the failed insert would abort the caller's transaction.
   if (text.includes("\0")) throw payloadError(eventName, parent, key, "must have no NUL character, got one");
   if (!text.isWellFormed()) {
     throw payloadError(eventName, parent, key, "must be well-formed Unicode, got a lone surrogate");
   }
+}
+
+function sizeError(eventName: string, bytes: number | "too many", { maxBytes }: PayloadLimits): PayloadRefused {
+  const reason = `takes ${bytes} bytes, expected at most ${maxBytes}: fire a fact, not a copy of the object`;
+  return new PayloadRefused(eventName, "", reason);
 }
 
 function payloadError(eventName: string, parent: Parent, key: Key, what: string): PayloadRefused {

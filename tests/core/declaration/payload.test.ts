@@ -154,6 +154,40 @@ describe("a payload", () => {
       assert.match(message, new RegExp(`takes ${bytes} bytes, expected at most ${bytes - 1}: fire a fact`));
     }
   });
+
+  const sharings: Record<string, (child: unknown) => unknown> = {
+    arrays: (child) => [child, child],
+    objects: (child) => ({ left: child, right: child }),
+  };
+  for (const [kind, share] of Object.entries(sharings)) {
+    it(`is refused during the walk if ${kind} that share their children make it too large`, () => {
+      let visits = 0;
+      let payload: unknown = {
+        get leaf(): number {
+          // Without this, the test would hang instead of failing.
+          assert.ok(++visits < limits.maxBytes, "the walk went on");
+          return 1;
+        },
+      };
+      for (let level = 0; level < 50; level++) payload = share(payload);
+      assert.match(refusal(payload).message, /the payload takes too many bytes, expected at most 1048576: fire a fact/);
+    });
+  }
+
+  it("is refused during the walk if a long string or key is repeated", () => {
+    const long = "a".repeat(10_000);
+    for (const value of [long, { [long]: 1 }]) {
+      assert.match(refusal(Array(200).fill(value)).message, /takes too many bytes/);
+    }
+  });
+
+  it("may share values, up to exactly the size limit", () => {
+    fc.assert(fc.property(json, (value) => {
+      const payload = [value, { "": value, omitted: undefined }, [value, 0]];
+      const text = JSON.stringify(payload);
+      assert.equal(encode(payload, { maxBytes: new TextEncoder().encode(text).length }), text);
+    }));
+  });
 });
 
 it("undefined is omitted from objects, and rejected elsewhere", () => {
