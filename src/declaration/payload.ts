@@ -1,5 +1,6 @@
 import { PayloadRefused } from "../errors.ts";
 import { isDate, isPlainObject } from "../util/realm.ts";
+import { SURROGATE_ADVICE } from "../util/validation.ts";
 
 /** Size limits of a payload. */
 export interface PayloadLimits {
@@ -118,7 +119,12 @@ function checkString(text: string, walk: Walk, parent: Parent, key: Key): void {
   // Postgres cannot store NUL or lone surrogates; the failed insert would abort the caller's transaction.
   if (text.includes("\0")) throw payloadError(eventName, parent, key, "must have no NUL character, got one");
   if (!text.isWellFormed()) {
-    throw payloadError(eventName, parent, key, "must be well-formed Unicode, got a lone surrogate");
+    throw payloadError(
+      eventName,
+      parent,
+      key,
+      `must be well-formed Unicode, got a lone surrogate: ${SURROGATE_ADVICE}`,
+    );
   }
 }
 

@@ -2,7 +2,7 @@
 
 import type { Core } from "../core.ts";
 import { listensTo, listensToAll, type Receiver } from "../declaration/receiver.ts";
-import { show } from "../util/validation.ts";
+import { show, SURROGATE_ADVICE } from "../util/validation.ts";
 import { isolate } from "../util/async_context.ts";
 import { longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
@@ -154,7 +154,8 @@ export async function targetsOf(
       );
     }
     if (target.includes("\0") || !target.isWellFormed()) {
-      throw new TypeError(`Cannot use ${what}: one has a NUL or a lone surrogate`);
+      const advice = target.isWellFormed() ? "" : `; ${SURROGATE_ADVICE}`;
+      throw new TypeError(`Cannot use ${what}: one has a NUL or a lone surrogate${advice}`);
     }
     unique.add(target);
     if (unique.size > maxTargets) {

@@ -1,5 +1,8 @@
 /** Run-time checks of the arguments of public functions, with error messages in one form: "Cannot run a relay: ...". */
 
+/** Ends an error about a lone surrogate. Few people know the term, and the usual cause is a truncated text. */
+export const SURROGATE_ADVICE = "if it was cut inside an emoji, as by slice(), call toWellFormed() on it";
+
 /** Throws unless `options` is an object with only `allowed` keys. `action` completes "Cannot ...". */
 export function rejectUnknownOptions(options: unknown, allowed: readonly string[], action: string): void {
   if (typeof options !== "object" || options === null || Array.isArray(options)) {
@@ -26,8 +29,9 @@ export function requireName(name: unknown, action: string, which: string): asser
   }
   // deno-lint-ignore no-control-regex -- the pattern detects control characters
   if (name.length > 255 || /[\u0000-\u001f\u007f]/.test(name) || !name.isWellFormed()) {
+    const advice = name.isWellFormed() ? "" : `; ${SURROGATE_ADVICE}`;
     throw new TypeError(
-      `Cannot ${action}: ${which} must have at most 255 characters, no control character and no lone surrogate`,
+      `Cannot ${action}: ${which} must have at most 255 characters, no control character and no lone surrogate${advice}`,
     );
   }
 }

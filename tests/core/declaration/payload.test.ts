@@ -88,7 +88,11 @@ describe("a payload", () => {
     ["an object with a prototype of its own", Object.create(Object.create(null)), /^must be JSON, got an object of a/],
     ["a symbol as a key", { [Symbol("secret")]: 1 }, /^must be JSON, got an object with a symbol as a key$/],
     ["a NUL", "secret\0", /^must have no NUL character, got one$/],
-    ["a lone surrogate", "secret\ud83d", /^must be well-formed Unicode, got a lone surrogate$/],
+    [
+      "a lone surrogate",
+      "secret\ud83d",
+      /^must be well-formed Unicode, got a lone surrogate: .* toWellFormed\(\) on it$/,
+    ],
   ];
   for (const [title, value, reason] of refused) {
     it(`may not contain ${title}; the error gives path and reason, not the value`, () => {

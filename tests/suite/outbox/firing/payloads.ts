@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { event, fire, PayloadRefused } from "../../../../mod.ts";
+import { attributed, event, fire, PayloadRefused, receiver } from "../../../../mod.ts";
 import type { Cases } from "../given.ts";
 
 const Anything = event<unknown>("anything.happened");
@@ -71,6 +71,24 @@ export const payloadCases: Cases = {
       await fire(tx, Anything("é".repeat(49))); // 98 bytes and two quotes
       await assert.rejects(fire(tx, Anything("é".repeat(50))), { name: "PayloadRefused", message: /takes 102 bytes/ });
     });
+    assert.equal((await given.events()).length, 1);
+  },
+
+  "names toWellFormed() wherever it refuses half an emoji, and then accepts the text": async (given) => {
+    const cut = "Thank you 😀".slice(0, 11);
+    let texts = { payload: cut, key: cut, dedupeKey: cut, target: cut };
+    const Posted = event<{ text: string }>("comments.posted", { key: () => texts.key });
+    const outbox = given.outbox([receiver(Posted, "hooks", () => {}, { targets: () => [texts.target] })]);
+    const post = () =>
+      outbox.transaction((tx) => fire(tx, Posted({ text: texts.payload }), { dedupeKey: texts.dedupeKey }));
+    const repaired = cut.toWellFormed();
+    const valid = { payload: repaired, key: repaired, dedupeKey: repaired, target: repaired };
+    for (const place of Object.keys(valid)) {
+      texts = { ...valid, [place]: cut };
+      await assert.rejects(post(), /lone surrogate.*toWellFormed\(\)/, place);
+    }
+    texts = valid;
+    await attributed({ actor: cut, actorLabel: cut, correlationId: cut, facts: { cut } }, post);
     assert.equal((await given.events()).length, 1);
   },
 
