@@ -22,6 +22,9 @@ export interface ResetOutboxOptions {
  * of owed's tables, and discards what this process remembers about them. That includes the rows of consumers and other
  * applications in the same schema or prefix. Migrations and the application's own tables stay, and ids are not reused.
  *
+ * It cannot tell a test database from a live one, which `.env` may name, so check that first. Test files that share the
+ * tables must not run in parallel, as they do by default under Vitest, Jest and `node --test`.
+ *
  * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`.
  *
  * @throws {Error} unless it runs under `deno test`, `bun test`, `node --test`, Vitest or Jest with a `NODE_ENV` other
@@ -37,6 +40,9 @@ export interface ResetOutboxOptions {
  * import { resetOutbox } from "@owed/outbox/testing";
  *
  * declare const outbox: Outbox;
+ * const { address } = outbox.storage;
+ * if (!/_test(\.db)?$/.test(address)) throw new Error(`Use a database whose name ends in _test, not ${address}`);
+ *
  * beforeEach(() => resetOutbox(outbox));
  * ```
  */

@@ -11,7 +11,7 @@ import { sqliteStorage } from "@owed/outbox/sqlite";
 
 export const OrderPlaced = event<{ orderId: number }>("orders.placed");
 export const outbox = createOutbox({
-  storage: sqliteStorage(() => new DatabaseSync(":memory:")),
+  storage: sqliteStorage(() => new DatabaseSync(":memory:"), { address: "shop_test" }),
   receivers: [receiver(OrderPlaced, "receipt", () => {})],
 });
 export const placeOrder = (orderId: number) => outbox.transaction((tx) => fire(tx, OrderPlaced({ orderId })));`;

@@ -58,10 +58,14 @@ export async function freshSchema(url: string): Promise<FreshSchema> {
   };
 }
 
-/** An empty database on the newest server, for processes that only take a URL. Dropped on disposal. */
-export async function freshDatabase(options = ""): Promise<AsyncDisposable & { readonly url: string }> {
+/**
+ * An empty database on the newest server, for processes that only take a URL. Dropped on disposal.
+ *
+ * @param suffix the end of its name
+ */
+export async function freshDatabase(options = "", suffix = ""): Promise<AsyncDisposable & { readonly url: string }> {
   const { url } = postgresUrls().at(-1)!;
-  const name = `owed_test_${randomUUID().slice(0, 8)}`;
+  const name = `owed_test_${randomUUID().slice(0, 8)}${suffix}`;
   const sql = postgres(url, { max: 1, onnotice: () => {} });
   await sql.unsafe(`create database ${name} ${options}`);
   const database = new URL(url);
