@@ -87,6 +87,10 @@ function checkContainer(container: object, walk: Walk, parent: Parent, key: Key)
     throw payloadError(eventName, parent, key, `must nest at most ${maxDepth} deep, got a deeper one`);
   }
   const here = { container, key, parent, depth };
+  // What `toJSON` returns is stored in place of the contents, so their size does not count.
+  if (typeof (container as { toJSON?: unknown }).toJSON === "function") {
+    walk = { ...walk, limits: { maxDepth, maxBytes: Infinity } };
+  }
   if (Array.isArray(container)) {
     // Iterate by index to reject holes, which JSON would turn into null.
     for (let i = 0; i < container.length; i++) check(container[i], walk, here, i);

@@ -185,6 +185,11 @@ describe("a payload", () => {
     }
   });
 
+  it("is measured by what an array's own toJSON returns", () => {
+    const samples = Object.assign(Array(100).fill(1), { toJSON: () => "100 ones" });
+    assert.equal(encode([samples, 2], { maxBytes: 20 }), '["100 ones",2]');
+  });
+
   it("may share values, up to exactly the size limit", () => {
     fc.assert(fc.property(json, (value) => {
       const payload = [value, { "": value, omitted: undefined }, [value, 0]];
