@@ -4,6 +4,7 @@ import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
+import { bypassThrottle } from "../util/console_log.ts";
 import { errorType, logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
 import { stateOf } from "../util/resettable_state.ts";
@@ -91,7 +92,8 @@ class MissedEventWatch {
       this.#logged.set(name, { above, advice });
       const logged = previous.get(name);
       if (logged !== undefined && logged.above <= above && logged.advice === advice) continue;
-      log.warn("receiver {receiver} {what}. {advice} `{command}`", { receiver, event, what, advice, command });
+      const properties = { receiver, event, what, advice, command };
+      bypassThrottle(() => log.warn("receiver {receiver} {what}. {advice} `{command}`", properties));
     }
   }
 }
