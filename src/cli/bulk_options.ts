@@ -15,7 +15,7 @@ import {
   integerOption,
   jsonOption,
   nonEmpty,
-  wordOption,
+  targetOption,
   yesOption,
 } from "./options.ts";
 
@@ -39,7 +39,7 @@ export function bulkOptions(
   return {
     app: appArgument(),
     receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-    target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+    target: targetOption(message`Only deliveries to this fan-out target.`),
     deliveryIds: deliveryIdOption(
       "--delivery-id",
       message`Only this delivery; repeatable, and ${text("-")} reads ids from the standard input.`,

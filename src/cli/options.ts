@@ -9,7 +9,7 @@ import { parsePastTime } from "../util/instant.ts";
 import { isDeliveryId } from "../storage/shared/keys.ts";
 import { commandNames } from "./command_names.ts";
 
-/** The shared APP argument. Ids are rejected unless `isOther` accepts them for the command to interpret. */
+/** The shared APP argument. Commands and ids are rejected, unless `isOther` accepts them for the command to read. */
 export function appArgument(
   isOther: (input: string) => boolean = () => false,
 ): Parser<"sync", string | undefined, unknown> {
@@ -18,7 +18,7 @@ export function appArgument(
     ...plain,
     // Misplaced commands and ids must not parse as paths. A module with such a name can be written "./status".
     parse: (input) =>
-      commandNames.includes(input)
+      commandNames.includes(input) && !isOther(input)
         ? { success: false, error: message`${input} is a command and comes first: ${commandLine(`owed ${input}`)}` }
         : (isUuid(input) || isDeliveryId(input)) && !isOther(input)
         ? {
@@ -59,6 +59,20 @@ export function nameValue(): ValueParser<"sync", string> {
     metavar: "NAME",
     pattern: /\S/,
     errors: { patternMismatch: message`Expected a name, but got an empty one.` },
+  });
+}
+
+/** The `--target` option. */
+export function targetOption(description: Message): Parser<"sync", string | undefined, unknown> {
+  return optional(option("--target", exactValue("NAME"), { description }));
+}
+
+/** A target or a message's id, which unlike a name may consist of spaces. */
+export function exactValue(metavar: "NAME" | "ID"): ValueParser<"sync", string> {
+  return string({
+    metavar,
+    pattern: /./s,
+    errors: { patternMismatch: message`Expected a value, but got an empty one.` },
   });
 }
 

@@ -3,6 +3,7 @@
 // Text is escaped before it is measured, because escapes take columns too.
 import stringWidth from "string-width";
 import wrapAnsi from "wrap-ansi";
+import { shellWord } from "../util/command_line.ts";
 import { escapeControls } from "../util/escape.ts";
 
 /** Options of {@linkcode formatTable}. */
@@ -11,11 +12,21 @@ export interface FormatTableOptions {
   readonly width?: number | undefined;
   /** Indexes of text columns that may be truncated in the middle. */
   readonly shrinks?: readonly number[];
+  /** Indexes of columns whose cells other commands take as arguments. They are quoted for a shell. */
+  readonly pasted?: readonly number[];
   /** A final free-text column, header first. It is truncated at the end, or moved below its row if space is short. */
   readonly sentences?: readonly string[];
 }
 
+/** A cell's text, and how it is written. */
+interface Cell {
+  readonly text: string;
+  readonly write: (text: string) => string;
+}
+
 const GAP = "  ";
+/** Stands for a null cell. */
+const ABSENT = "-";
 /** Minimum width of a truncated column. */
 const MIN_COLUMN_WIDTH = 12;
 /** With less space than this, free text gets its own line. */
@@ -24,11 +35,14 @@ const MIN_TEXT_WIDTH = 24;
 /** Formats a table. The first column and text columns are left-aligned, the others right-aligned. */
 export function formatTable(
   head: readonly string[],
-  rows: readonly (readonly string[])[],
-  { width = Infinity, shrinks = [], sentences }: FormatTableOptions = {},
+  rows: readonly (readonly (string | null)[])[],
+  { width = Infinity, shrinks = [], pasted = [], sentences }: FormatTableOptions = {},
 ): string[] {
-  const all = [head, ...rows].map((row) => row.map(escapeControls));
-  const widths = widthsOf(all, width, shrinks);
+  const all = [
+    head.map((text) => cellOf(text, false)),
+    ...rows.map((row) => row.map((text, column) => cellOf(text, pasted.includes(column)))),
+  ];
+  const widths = widthsOf(all.map((row) => row.map(({ text, write }) => write(text))), width, shrinks);
   const left = width - totalOf(widths) - GAP.length;
   return all.flatMap((row, index) => {
     const lines = linesOf(row, widths, shrinks);
@@ -38,6 +52,11 @@ export function formatTable(
       ? lines.with(-1, lines.at(-1) + GAP + truncateEnd(sentence, left))
       : [...lines, GAP + truncateEnd(sentence, width - GAP.length)];
   });
+}
+
+function cellOf(text: string | null, isPasted: boolean): Cell {
+  if (text === null || !isPasted) return { text: text ?? ABSENT, write: escapeControls };
+  return { text, write: text === ABSENT ? () => `'${ABSENT}'` : shellWord };
 }
 
 function widthsOf(all: readonly (readonly string[])[], width: number, shrinks: readonly number[]): number[] {
@@ -55,36 +74,54 @@ function widthsOf(all: readonly (readonly string[])[], width: number, shrinks: r
 }
 
 function linesOf(
-  [first, ...rest]: readonly string[],
+  [firstCell, ...rest]: readonly Cell[],
   [keyWidth, ...widths]: readonly number[],
   texts: readonly number[],
 ): string[] {
+  const first = firstCell!.write(firstCell!.text);
   const cells = rest.map((cell, n) => {
     const width = widths[n]!;
     const text = truncateMiddle(cell, width);
     return texts.includes(n + 1) ? text + padding(text, width) : padding(text, width) + text;
   });
   const line = (key: string): string => [key + padding(key, keyWidth!), ...cells].join(GAP);
-  return stringWidth(first!) > keyWidth! ? [first!, line("")] : [line(first!)];
+  return stringWidth(first) > keyWidth! ? [first, line("")] : [line(first)];
 }
 
 function totalOf(widths: readonly number[]): number {
   return widths.reduce((sum, width) => sum + width, GAP.length * (widths.length - 1));
 }
 
-/** Wraps a line between words with a hanging indent. Its first `indent` characters, the label, are never broken. */
+/** A command, a word in a shell's quotes, or a name in double quotes that has a space. */
+const PASTED_TEXT = /[`"]owed |[\s[]'|\s"[^"\s]*\s/;
+
+/**
+ * Wraps a line between words with a hanging indent. Its first `indent` characters, the label, are never broken. A line
+ * with text to paste is left for the terminal to fold, which adds nothing to a copy.
+ */
 export function wrapLine(text: string, indent: number, width = Infinity): string[] {
   const line = escapeControls(text);
   if (width - indent < MIN_TEXT_WIDTH || stringWidth(line) <= width) return [line];
+  // `wrapAnsi` also normalises Unicode, which would turn a key into another.
+  if (PASTED_TEXT.test(line) || line !== line.normalize()) return [line];
   return wrapAnsi(line.slice(indent), width - indent).split("\n")
     .map((part, index) => (index === 0 ? line.slice(0, indent) : " ".repeat(indent)) + part);
 }
 
-function truncateMiddle(text: string, width: number): string {
-  if (stringWidth(text) <= width) return text;
+/** Cuts the text before it is written, because a cut through its quotes would expose the rest to the shell. */
+function truncateMiddle({ text, write }: Cell, width: number): string {
+  let written = write(text);
+  if (stringWidth(written) <= width) return written;
   const graphemes = graphemesOf(text);
-  const tail = takeColumns(graphemes.toReversed(), Math.floor((width - 1) / 2)).reverse().join("");
-  return `${takeColumns(graphemes, width - 1 - stringWidth(tail)).join("")}…${tail}`;
+  // A control character has no width until it is written, so the count of graphemes is limited too.
+  for (let kept = width - 1; kept >= 0 && stringWidth(written) > width; kept--) {
+    const half = Math.floor(kept / 2);
+    const tail = takeColumns(graphemes.toReversed().slice(0, half), half).reverse();
+    const room = kept - Math.max(tail.length, stringWidth(tail.join("")));
+    const head = takeColumns(graphemes.slice(0, Math.min(room, graphemes.length - tail.length)), room);
+    written = write(`${head.join("")}…${tail.join("")}`);
+  }
+  return written;
 }
 
 function truncateEnd(text: string, width: number): string {

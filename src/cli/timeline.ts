@@ -6,6 +6,8 @@ import { escapedLines } from "../util/escape.ts";
 import { formatAge, pluralize } from "./output.ts";
 import { wrapLine } from "./table.ts";
 import { isInTaskQueue } from "../operations/inspect/queued_tasks.ts";
+import { shellWord } from "../util/command_line.ts";
+import { requote } from "./requote.ts";
 
 interface Entry {
   readonly at: Date;
@@ -26,7 +28,7 @@ export interface FormatTimelineOptions {
 export function formatTimeline(event: ShownEvent, { now = new Date(), width }: FormatTimelineOptions = {}): string[] {
   const entries = [
     ...event.cause === null ? [] : [{ at: event.cause.occurredAt, text: `caused by ${summaryOf(event.cause)}` }],
-    { at: event.occurredAt, text: `${event.name} happened` },
+    { at: event.occurredAt, text: `${shellWord(event.name)} happened` },
     ...event.deliveries.flatMap((delivery) => entriesOf(delivery, now)),
     ...event.caused.map((effect) => ({ at: effect.occurredAt, text: `caused ${summaryOf(effect)}` })),
   ];
@@ -43,9 +45,11 @@ export function formatTimeline(event: ShownEvent, { now = new Date(), width }: F
 export function formatMessageTimeline(message: ShownMessage, width?: number): string[] {
   const { consumer, messageId, topic, status, attempts, lastError, failures } = message;
   return [
-    `${consumer}: message ${messageId} of ${topic} is ${status} (${pluralize(attempts, "attempt", "attempts")})`,
+    `${shellWord(consumer)}: message ${shellWord(messageId)} of ${topic} is ${status} (${
+      pluralize(attempts, "attempt", "attempts")
+    })`,
     ...lastError === null || status === "processed" ? [] : escapedLines(lastError).map((line) => `  ${line}`),
-    ...linesOf(failureEntries(consumer, failures), width),
+    ...linesOf(failureEntries(shellWord(consumer), failures), width),
     ...payloadOf(message),
   ];
 }
@@ -76,11 +80,11 @@ function headOf(event: ShownEvent, width: number | undefined): string[] {
   const { id, name, version, key, topic, actor, actorLabel, correlationId, causationId, cause } = event;
   const facts: (readonly [string, string | null])[] = [
     ["event", id],
-    ["name", `${name}, version ${version}`],
-    ["key", key],
+    ["name", `${shellWord(name)}, version ${version}`],
+    ["key", key && shellWord(key)],
     ["topic", topic],
-    ["actor", actor === null ? null : actorLabel === null ? actor : `${actor} (${actorLabel})`],
-    ["correlation", correlationId],
+    ["actor", actor && `${shellWord(actor)}${actorLabel === null ? "" : ` (${actorLabel})`}`],
+    ["correlation", correlationId && shellWord(correlationId)],
     // A cause that still exists appears in the timeline instead.
     ["cause", cause === null && causationId !== null ? `${causationId}, which was not found` : null],
   ];
@@ -91,7 +95,7 @@ function headOf(event: ShownEvent, width: number | undefined): string[] {
 
 function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   const { status, target, owedSince, claimedAt, claimedBy, completedAt, attempts, maxAttempts, lastError } = delivery;
-  const who = target === "" ? delivery.receiverKey : `${delivery.receiverKey} [${target}]`;
+  const who = `${shellWord(delivery.receiverKey)}${target === "" ? "" : ` [${shellWord(target)}]`}`;
   const entries: Entry[] = [{ at: owedSince, text: `${who} owed` }];
   if (claimedAt !== null && status !== "claimed") {
     entries.push({ at: claimedAt, text: `${who} claimed by ${claimedBy}` });
@@ -108,7 +112,7 @@ function entriesOf(delivery: ShownDelivery, now: Date): Entry[] {
   }
   // The last entry of an owed delivery is its next attempt.
   const what = status === "failed" ? "failed and awaits a retry" : status;
-  const why = delivery.waiting ? [`waiting: ${delivery.waiting.message}`] : [];
+  const why = delivery.waiting ? [`waiting: ${requote(delivery.waiting.message)}`] : [];
   return [...entries, {
     at: delivery.availableAt,
     text: `${who} ${what}, ${whenText(delivery, now)} (${spent})`,
@@ -128,7 +132,7 @@ function payloadOf({ payload }: ShownEvent | ShownMessage): string[] {
 }
 
 function summaryOf({ name, id }: EventSummary): string {
-  return `${name} ${id}`;
+  return `${shellWord(name)} ${id}`;
 }
 
 function stampOf(at: Date): string {

@@ -62,12 +62,27 @@ function wordsOf(argument: CommandArgument): string[] {
   return /^-./s.test(String(value)) ? [`${option}=${word}`] : [option, word];
 }
 
+/** Needs no quotes. Punctuation at its end would pass for that of the sentence, and fish expands a leading `%`. */
+const PLAIN_WORD = /^(?!%)[\p{L}\p{N}_@%+:,./…-]+(?<![:,.])$/u;
+
+/** The characters that let a shell run, expand or redirect something. */
+const SHELL_SYNTAX = /[$`;&|<>(){}*?[!]/;
+
+/** Output escapes control characters, and a browser copies a no-break space as a plain one. */
+export const UNCOPYABLE: RegExp = new RegExp(`${CONTROL_CHARACTERS.source}|\u00a0`, "u");
+
 /** Quotes text as one word of a POSIX shell, unless it needs no quotes. */
 export function shellWord(text: string): string {
-  if (/^[\p{L}\p{N}_@%+:,./-]+$/u.test(text)) return text;
-  // Output escapes control characters, so they are written as escapes that the shell reads back.
-  const quoted = text.replaceAll("'", `'\\''`).replaceAll(CONTROL_CHARACTERS, (control) => `'$'${octalOf(control)}''`);
-  return `'${quoted}'`;
+  if (PLAIN_WORD.test(text)) return text;
+  // A JSON log doubles the backslash of the usual '\'', which leaves the rest of the word outside the quotes.
+  const apostrophe = SHELL_SYNTAX.test(text) ? `$'${octalOf("'")}'` : "\\'";
+  const quoted = Array.from(text, (character) => {
+    if (character === "'") return `'${apostrophe}'`;
+    // In fish, a backslash is an escape inside single quotes too.
+    if (character === "\\") return "'\\\\'";
+    return UNCOPYABLE.test(character) ? `'$'${octalOf(character)}''` : character;
+  });
+  return `'${quoted.join("")}'`;
 }
 
 function octalOf(character: string): string {

@@ -10,6 +10,7 @@ import {
   integerOption,
   jsonOption,
   nonEmpty,
+  targetOption,
   wordOption,
   yesOption,
 } from "../options.ts";
@@ -28,7 +29,7 @@ const parser = object({
   receivers: receiverOption(
     message`Only deliveries to this receiver; repeatable. It need not be registered.`,
   ),
-  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  target: targetOption(message`Only deliveries to this fan-out target.`),
   event: wordOption("--event", message`Only deliveries of events with this name.`),
   key: wordOption("--key", message`Only deliveries of events with this key.`),
   eventIds: eventIdOption(

@@ -93,7 +93,7 @@ async function writeCatalogue(text: string, file: string | undefined, byShell: s
     if ((error as Error).name === "NotCapable") {
       throw new Error(
         `Cannot write the catalogue to ${file}: this process may not write; let the shell do it, as ${byShell}, or give ` +
-          `deno run the flag --allow-write=${file}`,
+          `deno run the flag --allow-write=${shellWord(file)}`,
       );
     }
     throw new Error(`Cannot write the catalogue to ${file}`, { cause: error });

@@ -8,6 +8,7 @@ import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { reportOnEach } from "../each_outbox.ts";
 import { wrapLine } from "../table.ts";
+import { requote } from "../requote.ts";
 
 /** Where the text of a finding begins. */
 const MARGIN = 14;
@@ -45,8 +46,8 @@ export function textOf(findings: readonly Finding[], width?: number): string[] {
   if (findings.length === 0) return ["Nothing found."];
   const margin = " ".repeat(MARGIN);
   return findings.flatMap(({ id, level, what, hint }) => [
-    ...wrapLine(`${level.padEnd(7)} ${id}  ${what}`, MARGIN, width),
-    // A command that is broken across lines cannot be pasted.
-    ...wrapLine(margin + hint, MARGIN, /`owed |^Run: /.test(hint) ? undefined : width),
+    ...wrapLine(`${level.padEnd(7)} ${id}  ${requote(what)}`, MARGIN, width),
+    // SQL that is broken across lines may not run.
+    ...wrapLine(margin + hint, MARGIN, hint.startsWith("Run: ") ? undefined : width),
   ]);
 }

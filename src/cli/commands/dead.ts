@@ -7,7 +7,7 @@ import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
 import { endedPages, type EndedSelection } from "../../operations/shared/ended.ts";
 import { deadDeliveries, type DeadGroup } from "../../operations/inspect/dead.ts";
-import { appArgument, definedOptions, fingerprint, jsonOption, nonEmpty, wordOption } from "../options.ts";
+import { appArgument, definedOptions, fingerprint, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { receiverOption } from "../ids.ts";
@@ -19,7 +19,7 @@ import { warnUnknownReceivers } from "../unknown.ts";
 const parser = object({
   app: appArgument(),
   receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  target: targetOption(message`Only deliveries to this fan-out target.`),
   fingerprint: optional(option("--fingerprint", fingerprint, { description: message`Only this group.` })),
   status: optional(option("--status", choice(["dead", "orphaned", "cancelled"], { caseInsensitive: true }), {
     description: message`The status to show. Default: dead.`,
@@ -86,6 +86,7 @@ export function textOf(groups: readonly DeadGroup[], status: string, now: number
     ]),
     {
       width,
+      pasted: [0],
       sentences: [
         status === "cancelled" ? "reason" : "error",
         ...groups.map(({ example }) => errorLineOf(example.error)),

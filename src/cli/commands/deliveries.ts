@@ -14,7 +14,16 @@ import {
 } from "../../operations/inspect/list_deliveries.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { deliveryIdOption, deliveryIdsOf, oneIdOption, receiverOption } from "../ids.ts";
-import { appArgument, fingerprint, integerOption, jsonOption, nonEmpty, timeOption, wordOption } from "../options.ts";
+import {
+  appArgument,
+  fingerprint,
+  integerOption,
+  jsonOption,
+  nonEmpty,
+  targetOption,
+  timeOption,
+  wordOption,
+} from "../options.ts";
 import { ageOf, errorLineOf, printLines, printNotice } from "../output.ts";
 import { requireChronological } from "../period.ts";
 import { ProgressLine } from "../progress.ts";
@@ -30,7 +39,7 @@ const parser = object({
     description: message`Only this status; repeatable. One of ${text(LISTED_STATUSES.join(", "))}.`,
   })),
   receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  target: targetOption(message`Only deliveries to this fan-out target.`),
   key: wordOption("--key", message`Only deliveries of events with this key.`),
   eventId: oneIdOption("--event-id", "event", message`Only deliveries of this event.`),
   deliveryIds: deliveryIdOption(
@@ -123,14 +132,15 @@ export function textOf(deliveries: readonly ListedDelivery[], now: number, width
       id,
       status,
       receiverKey,
-      target || "-",
-      key ?? "-",
+      target || null,
+      key,
       `${attempts}/${maxAttempts}`,
       ageOf(completedAt ?? owedSince, now),
     ]),
     {
       width,
       shrinks: [1, 2, 3, 4],
+      pasted: [2, 3, 4],
       ...errors.some((error) => error !== null) && { sentences: ["error", ...errors.map(errorLineOf)] },
     },
   );

@@ -55,9 +55,9 @@ export function textOf(events: readonly ListedEvent[], now: number, width?: numb
     events.map(({ id, name, key, occurredAt }) => [
       id,
       name,
-      key ?? "-",
+      key,
       ageOf(occurredAt, now),
     ]),
-    { width, shrinks: [1, 2] },
+    { width, shrinks: [1, 2], pasted: [1, 2] },
   );
 }

@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { failedDeliveries, type FailedGroup } from "../../operations/inspect/failed.ts";
-import { appArgument, definedOptions, jsonOption, nonEmpty, wordOption } from "../options.ts";
+import { appArgument, definedOptions, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
 import { errorLineOf, formatAge } from "../output.ts";
@@ -13,7 +13,7 @@ import { warnUnknownReceivers } from "../unknown.ts";
 const parser = object({
   app: appArgument(),
   receivers: receiverOption(message`Only deliveries to this receiver; repeatable.`),
-  target: wordOption("--target", message`Only deliveries to this fan-out target.`),
+  target: targetOption(message`Only deliveries to this fan-out target.`),
   json: jsonOption(),
 });
 
@@ -56,6 +56,6 @@ export function textOf(groups: readonly FailedGroup[], now: number, width?: numb
       wait(nextAt),
       example.deliveryId,
     ]),
-    { width, sentences: ["error", ...groups.map(({ example }) => errorLineOf(example.error))] },
+    { width, pasted: [0], sentences: ["error", ...groups.map(({ example }) => errorLineOf(example.error))] },
   );
 }

@@ -19,6 +19,7 @@ import {
   appArgument,
   definedOptions,
   dryRunOption,
+  exactValue,
   integerOption,
   jsonOption,
   nonEmpty,
@@ -37,7 +38,7 @@ const which = {
   consumers: multiple(option("--consumer", string({ metavar: "NAME", pattern: /\S/ }), {
     description: message`Only this consumer's messages; repeatable.`,
   })),
-  messageIds: multiple(option("--message-id", string({ metavar: "ID", pattern: /\S/ }), {
+  messageIds: multiple(option("--message-id", exactValue("ID"), {
     description: message`Only this message; repeatable.`,
   })),
   since: timeOption("--since", message`Only messages from this time on: an age, or an ISO date (default UTC).`),
@@ -214,7 +215,7 @@ export function deadText(groups: readonly DeadMessageGroup[], now: number, width
       ageOf(firstAt, now),
       ageOf(lastAt, now),
     ]),
-    { width, shrinks: [1], sentences },
+    { width, shrinks: [1], pasted: [0], sentences },
   );
 }
 
@@ -226,9 +227,9 @@ export function gapText(gaps: readonly Gap[], now: number, width?: number): stri
       consumer,
       messageId,
       topic,
-      key ?? "-",
+      key,
       `${ageOf(claimedAt, now)} ago`,
     ]),
-    { width, shrinks: [2, 3] },
+    { width, shrinks: [2, 3], pasted: [0, 1, 3] },
   );
 }

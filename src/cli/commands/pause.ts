@@ -20,9 +20,18 @@ import { parseTimestamp } from "../../util/instant.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import type { App } from "../open_app.ts";
-import { appArgument, definedOptions, dryRunOption, durationOption, jsonOption, wordOption } from "../options.ts";
+import {
+  appArgument,
+  definedOptions,
+  dryRunOption,
+  durationOption,
+  jsonOption,
+  targetOption,
+  wordOption,
+} from "../options.ts";
 import { pluralize } from "../output.ts";
 import { requireKnown } from "../unknown.ts";
+import { requote } from "../requote.ts";
 
 const time: ValueParser<"sync", Date> = {
   mode: "sync",
@@ -40,7 +49,7 @@ const time: ValueParser<"sync", Date> = {
 const shared = {
   app: appArgument(),
   receiver: wordOption("--receiver", message`The receiver's key.`),
-  target: wordOption("--target", message`Only this fan-out target of the receiver.`),
+  target: targetOption(message`Only this fan-out target of the receiver.`),
   lane: wordOption("--lane", message`The lane, instead of one receiver.`),
   dryRun: dryRunOption(),
   json: jsonOption(),
@@ -86,7 +95,7 @@ async function executePause(args: InferValue<typeof pauseParser>): Promise<void>
     const paused = await pause(opened.outbox, target, options).catch(rethrowAsUsage);
     const owed = pluralize(paused.owed, "delivery", "deliveries");
     const claimed = paused.claimed === 0 ? "" : `, ${paused.claimed} claimed; those already running will finish`;
-    const text = [`The ${describePause(paused, dryRun ? "would be" : "is")}`, `${owed} owed${claimed}.`];
+    const text = [`The ${requote(describePause(paused, dryRun ? "would be" : "is"))}`, `${owed} owed${claimed}.`];
     await printResult(json, { ...paused, dryRun }, () => text);
   });
 }
@@ -96,10 +105,10 @@ async function executeResume(args: InferValue<typeof resumeParser>): Promise<voi
   const target = targetOf("resume", receiver, lane, args.target);
   await withApp({ app, fallback: "tables" }, async (opened) => {
     const result = await resumeIn(opened, target, dryRun);
-    const subject = describeSubject(subjectOf(target, "resume"));
+    const subject = requote(describeSubject(subjectOf(target, "resume")));
     const lines = [
       result.resumed ? `${dryRun ? "Would resume" : "Resumed"} ${subject}.` : `No pause is set on ${subject}.`,
-      ...result.remaining.map((other) => `The ${describePause(other, "is still")}`),
+      ...result.remaining.map((other) => `The ${requote(describePause(other, "is still"))}`),
     ];
     await printResult(json, { ...result, dryRun }, () => lines);
   });

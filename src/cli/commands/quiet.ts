@@ -45,6 +45,6 @@ export function textOf(found: readonly QuietReceiver[], width?: number): string[
       eventNames.join(", ") || "every event",
       lastSucceededAt?.toISOString() ?? "never",
     ]),
-    { width, shrinks: [1] },
+    { width, shrinks: [1], pasted: [0] },
   );
 }

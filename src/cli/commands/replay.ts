@@ -21,8 +21,8 @@ import {
   fingerprint,
   jsonOption,
   nonEmpty,
+  targetOption,
   timeOption,
-  wordOption,
   yesOption,
 } from "../options.ts";
 import { confirmChange } from "../bulk_change.ts";
@@ -47,7 +47,7 @@ const parser = object({
   receivers: receiverOption(
     message`Replay only to this receiver; repeatable. Default: all of the event's receivers.`,
   ),
-  target: wordOption("--target", message`Replay only to this fan-out target.`),
+  target: targetOption(message`Replay only to this fan-out target.`),
   status: optional(
     option("--status", choice(["cancelled", "orphaned", "dead", "succeeded"], { caseInsensitive: true }), {
       description: message`Instead of events, replay the deliveries with this status.`,

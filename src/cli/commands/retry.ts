@@ -12,6 +12,7 @@ import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown } from "../unknown.ts";
 import { owedCommand } from "../../util/command_line.ts";
+import { requote } from "../requote.ts";
 
 const parser = object({
   ...bulkOptions("owed failed"),
@@ -75,5 +76,7 @@ async function warnIfPaused(outbox: Outbox, { receivers, target }: RetryNowOptio
   );
   if (first === undefined) return;
   const more = others.length === 0 ? "" : ` (and ${others.length} more; see "${owedCommand("status")}")`;
-  printNotice(`owed: paused deliveries wait for "${resumeCommandFor(first)}": the ${describePause(first)}${more}`);
+  printNotice(
+    `owed: paused deliveries wait for "${resumeCommandFor(first)}": the ${requote(describePause(first))}${more}`,
+  );
 }

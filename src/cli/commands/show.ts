@@ -2,12 +2,12 @@ import { object, or } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { argument, option } from "@optique/core/primitives";
-import { string, type ValueParser } from "@optique/core/valueparser";
+import type { ValueParser } from "@optique/core/valueparser";
 import { isDeliveryId } from "../../storage/shared/keys.ts";
 import { showMessage, type ShownMessage } from "../../operations/inspect/attempt_history.ts";
 import { eventIdOfDelivery } from "../../operations/inspect/lookups.ts";
 import { showEvent, type ShownEvent } from "../../operations/inspect/show.ts";
-import { appArgument, isUuid, jsonOption } from "../options.ts";
+import { appArgument, exactValue, isUuid, jsonOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { NotFoundError } from "../exit_codes.ts";
 import { formatMessageTimeline, formatTimeline } from "../timeline.ts";
@@ -38,7 +38,7 @@ const arguments_ = {
 
 const ofMessage = object({
   app: appArgument(),
-  messageId: option("--message-id", string({ metavar: "ID", pattern: /\S/ }), {
+  messageId: option("--message-id", exactValue("ID"), {
     description: message`Show a message that consumers received, instead of an event.`,
   }),
   payload: arguments_.payload,

@@ -9,6 +9,8 @@ import { reportOnEach } from "../each_outbox.ts";
 import { requireMigrated } from "../open_app.ts";
 import { formatAge } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { owedCommand, shellWord } from "../../util/command_line.ts";
+import { requote } from "../requote.ts";
 
 const parser = object({
   app: appArgument(),
@@ -67,7 +69,7 @@ function documentOf({ receivers, ...all }: OutboxStatus, now: number, declared: 
 
 /** The health as a table, and what is paused or blocked below it. */
 export function textOf({ receivers, ...all }: OutboxStatus, now: number, width?: number): string[] {
-  const notes = [...all.pauses.map((pause) => describePause(pause)), ...receivers.flatMap(blockedIn)];
+  const notes = [...all.pauses.map((pause) => requote(describePause(pause))), ...receivers.flatMap(blockedIn)];
   const withNotes = (lines: string[]): string[] => notes.length === 0 ? lines : [...lines, "", ...notes];
   if (receivers.length === 0) return withNotes(["Nothing owed."]);
   const hasBlocked = all.blockedKeys > 0;
@@ -80,19 +82,22 @@ export function textOf({ receivers, ...all }: OutboxStatus, now: number, width?:
   const table = formatTable(["receiver", ...Object.keys(COUNTS), ...hasBlocked ? ["blocked keys"] : [], "oldest"], [
     ...receivers.map((one) => row(one.receiverKey, one)),
     ...(receivers.length > 1 ? [row("all", all)] : []),
-  ], { width });
+  ], { width, pasted: [0] });
   return withNotes(table);
 }
 
-/** Lists keys for `owed unblock`, quoting those with special characters. */
+/** Lists keys as arguments for `owed unblock`. */
 function blockedIn({ receiverKey, blockedKeys, firstBlockedKeys }: ReceiverStatus): string[] {
   if (blockedKeys === 0) return [];
-  const named = firstBlockedKeys.map((key) => /^[\w.:@/#-]+$/.test(key) ? key : JSON.stringify(key));
+  const named = firstBlockedKeys.map(shellWord);
   const others = blockedKeys - named.length;
+  const receiver = shellWord(receiverKey);
+  const endOfOptions = [receiverKey, ...firstBlockedKeys].some((word) => word.startsWith("-")) ? " --" : "";
   return [
-    `${receiverKey} is blocked at ${named.join(", ")}${
+    `${receiver} is blocked at ${named.join(", ")}${
       others > 0 ? ` and ${others} more` : ""
     }: requeue what is dead, or unblock`,
+    `  ${owedCommand("unblock")}${endOfOptions} ${receiver} KEY`,
   ];
 }
 

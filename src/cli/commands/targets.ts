@@ -13,17 +13,18 @@ import {
 import { describePause } from "../../operations/pause.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
-import { appArgument, integerOption, jsonOption, nonEmpty, wordOption } from "../options.ts";
+import { appArgument, integerOption, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { ageOf, errorLineOf } from "../output.ts";
 import { formatTable, wrapLine } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
+import { requote } from "../requote.ts";
 
 const DEFAULT_LIMIT = 20;
 
 const parser = object({
   app: appArgument(),
   receivers: receiverOption(message`Only targets of this receiver; repeatable.`),
-  target: wordOption("--target", message`Only this target.`),
+  target: targetOption(message`Only this target.`),
   conditions: multiple(
     option("--condition", choice(TARGET_CONDITIONS, { metavar: "CONDITION", caseInsensitive: true }), {
       description: message`Only targets in this condition; repeatable. One of ${text(TARGET_CONDITIONS.join(", "))}.`,
@@ -73,7 +74,7 @@ export function textOf({ targets, total, areSuspensionsPartial }: TargetList, no
       ...[owed, failing, dead].map(String),
       oldestOwedSince === null ? "-" : ageOf(oldestOwedSince, now),
     ]),
-    { width, shrinks: [1, 2], sentences: ["detail", ...targets.map(detailOf)] },
+    { width, shrinks: [1, 2], pasted: [0, 1], sentences: ["detail", ...targets.map(detailOf)] },
   );
   return [...table, ...notes];
 }
@@ -82,7 +83,7 @@ function detailOf({ scheduled, orphaned, cancelled, pause, lastError }: TargetSu
   const counts = Object.entries({ scheduled, orphaned, cancelled }).filter(([, count]) => count > 0);
   return [
     ...counts.map(([status, count]) => `${count} ${status}`),
-    ...pause === null ? [] : [describePause(pause)],
+    ...pause === null ? [] : [requote(describePause(pause))],
     ...lastError === null ? [] : [errorLineOf(lastError)],
   ].join("; ") || "-";
 }

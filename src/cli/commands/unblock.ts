@@ -15,9 +15,10 @@ import { requireOrdered } from "../unknown.ts";
 
 const word = (metavar: "RECEIVER" | "KEY") => string({ metavar, pattern: /\S/ });
 
-// Arguments fill these from the left, so without APP each arrives one place early; see `argumentsOf`.
+// Arguments fill these from the left, so without APP each arrives one place early; see `argumentsOf`. APP must
+// therefore accept any receiver's key, even one that looks like a command or an id.
 const parser = object({
-  app: appArgument(),
+  app: appArgument(() => true),
   receiver: optional(argument(word("RECEIVER"), { description: message`Key of the ordered receiver.` })),
   key: optional(
     argument(word("KEY"), { description: message`The event's key, or the id of an event that has none.` }),

@@ -4,7 +4,7 @@ import { type FailedAttempt, formatErrorDetail } from "../../operations/inspect/
 import type { ShownPayload } from "../../operations/inspect/shown_payload.ts";
 import { foldStack } from "../../operations/inspect/stack_frames.ts";
 import type { PageContext } from "../request.ts";
-import { type Content, type Html, muted, note, time, type Tone } from "./components.ts";
+import { code, type Content, type Html, muted, note, time, type Tone } from "./components.ts";
 import { formatDuration, plural } from "./format.ts";
 import { type CommandArgument, owedCommand } from "../../util/command_line.ts";
 
@@ -45,7 +45,7 @@ export function payloadText(payload: ShownPayload, owner: CommandArgument): Cont
   return [
     html`<pre>${text.slice(0, MAX_PAYLOAD_LENGTH)}</pre>`,
     text.length > MAX_PAYLOAD_LENGTH &&
-    note(`Truncated; "${owedCommand("show", owner, "--payload")}" prints all of it.`),
+    note(["Truncated; ", code(owedCommand("show", owner, "--payload")), " prints all of it."]),
   ];
 }
 

@@ -32,7 +32,7 @@ a:hover { text-decoration: underline; }
 #content { outline: none; }
 code, pre { font: 12.5px/1.6 ui-monospace, SFMono-Regular, Menlo, Consolas, monospace; }
 a, code, span, strong, time { unicode-bidi: isolate; }
-pre { white-space: pre-wrap; }
+pre, code, #problem { white-space: pre-wrap; }
 time { white-space: nowrap; }
 summary { cursor: pointer; }
 label { display: grid; gap: 5px; font-weight: 500; }

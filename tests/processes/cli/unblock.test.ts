@@ -46,6 +46,9 @@ for (const [name, open] of Object.entries(places)) {
       const builtIn = await relay(["unblock", "walk", "--yes", "--", "-1"], { env, entry: app("ordered_entry") });
       assert.match(builtIn.stderr, /key -1 of walk is not blocked/);
 
+      const likeCommand = await relay(["unblock", "status", "a key", "--yes"], { env, entry: app("ordered_entry") });
+      assert.match(likeCommand.stderr, /Cannot unblock a key of receiver "status"/);
+
       const plain = await command("unblock", "plain", "a key", "--yes");
       assert.equal(plain.code, 2);
       assert.match(plain.stderr, /receiver "plain": it is not ordered/);
