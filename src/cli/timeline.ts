@@ -3,6 +3,7 @@ import { type FailedAttempt, formatErrorDetail, type ShownMessage } from "../ope
 import type { EventSummary, ShownDelivery, ShownEvent } from "../operations/inspect/show.ts";
 import { foldStack } from "../operations/inspect/stack_frames.ts";
 import { escapedLines } from "../util/escape.ts";
+import { excerptOf } from "./event_excerpt.ts";
 import { formatAge, pluralize } from "./output.ts";
 import { wrapLine } from "./table.ts";
 import { isInTaskQueue } from "../operations/inspect/queued_tasks.ts";
@@ -22,10 +23,16 @@ export interface FormatTimelineOptions {
   readonly now?: Date;
   /** Line width in columns. Default: unlimited. */
   readonly width?: number | undefined;
+  /** The delivery that was asked for. The others are summarised. */
+  readonly deliveryId?: string | undefined;
 }
 
 /** Formats an event's metadata, followed by its history and upcoming attempts. */
-export function formatTimeline(event: ShownEvent, { now = new Date(), width }: FormatTimelineOptions = {}): string[] {
+export function formatTimeline(
+  whole: ShownEvent,
+  { now = new Date(), width, deliveryId }: FormatTimelineOptions = {},
+): string[] {
+  const { event, summary } = excerptOf(whole, deliveryId);
   const entries = [
     ...event.cause === null ? [] : [{ at: event.cause.occurredAt, text: `caused by ${summaryOf(event.cause)}` }],
     { at: event.occurredAt, text: `${shellWord(event.name)} happened` },
@@ -38,7 +45,8 @@ export function formatTimeline(event: ShownEvent, { now = new Date(), width }: F
   if (event.isErased) lines.push("erased: its payload and attribution were removed");
   if (event.causedMore) lines.push("and caused more events than are listed");
   if (event.deliveries.length === 0) lines.push("nothing was owed for it");
-  return [...headOf(event, width), "", ...lines, ...payloadOf(event)];
+  if (summary.length > 0) lines.push("", ...summary);
+  return [...headOf(event, deliveryId, width), "", ...lines, ...payloadOf(event)];
 }
 
 /** Formats a consumed message's state and failed attempts. */
@@ -76,9 +84,10 @@ function failureEntries(who: string, failures: readonly FailedAttempt[]): Entry[
   });
 }
 
-function headOf(event: ShownEvent, width: number | undefined): string[] {
+function headOf(event: ShownEvent, deliveryId: string | undefined, width: number | undefined): string[] {
   const { id, name, version, key, topic, actor, actorLabel, correlationId, causationId, cause } = event;
   const facts: (readonly [string, string | null])[] = [
+    ["delivery", deliveryId ?? null],
     ["event", id],
     ["name", `${shellWord(name)}, version ${version}`],
     ["key", key && shellWord(key)],

@@ -55,8 +55,9 @@ const parser = or(object(arguments_), object({ app: appArgument(), ...arguments_
 export const show: Command = defineCommand("show", parser, {
   brief: message`Show an event with its cause, effects and deliveries.`,
   description: message`Prints a timeline on a terminal, JSON otherwise. Includes the first two and latest eight \
-failed attempts of each delivery, with stacks and causes. On a terminal, the library's own stack frames are folded; \
---json has them all. Exits with 3 if the event does not exist.`,
+failed attempts of each delivery, with stacks and causes. On a terminal, the library's own stack frames are folded, \
+and deliveries other than the requested one are summarised, as are most of an event's if it has over ten; --json has \
+them all. Exits with 3 if the event does not exist.`,
   footer: exampleFooter(
     ["owed show ./shop/outbox.ts 01998a3e-5f00-7000-8000-000000000000", "by event id"],
     ["owed show ./shop/outbox.ts 4711", "by delivery id"],
@@ -82,7 +83,8 @@ async function execute({ json, ...rest }: InferValue<typeof parser>): Promise<vo
       );
     }
     const { id, payload } = rest;
-    const eventId = isUuid(id) ? id : await eventIdOfDelivery(outbox, id);
+    const deliveryId = isUuid(id) ? undefined : id;
+    const eventId = deliveryId === undefined ? id : await eventIdOfDelivery(outbox, deliveryId);
     const shown = eventId === undefined ? null : await showEvent(outbox, eventId, { payload });
     if (shown === null) {
       const what = isUuid(id) ? "event" : "delivery";
@@ -90,7 +92,7 @@ async function execute({ json, ...rest }: InferValue<typeof parser>): Promise<vo
         `Cannot show ${what} ${id}: ${name} has none with that id; see "${owedCommand("events")}"`,
       );
     }
-    await printResult(json, documentOf(shown), (width) => formatTimeline(shown, { width }));
+    await printResult(json, documentOf(shown), (width) => formatTimeline(shown, { width, deliveryId }));
   });
 }
 

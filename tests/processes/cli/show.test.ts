@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { consumer, deliverPending, fire, handle, receiveMessage } from "../../../mod.ts";
+import { consumer, createOutbox, deliverPending, event, fire, handle, receiveMessage, receiver } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { formatMessageTimeline, formatTimeline } from "../../../src/cli/timeline.ts";
 import type { showEvent } from "../../../src/operations/inspect/show.ts";
@@ -8,6 +8,7 @@ import { uuidv7 } from "../../../src/util/uuid.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import { app, relay } from "../../support/cli/command.ts";
+import { startOnTerminal } from "../../support/terminal.ts";
 
 it("shows an event with or without an application and fails for a missing one", async () => {
   await using file = temporaryFile();
@@ -113,6 +114,43 @@ correlation  checkout-1
 
 The payload is withheld: nobody knows it.`,
   );
+});
+
+it("summarises a fan-out on a terminal, apart from the requested or most urgent deliveries", async () => {
+  await using file = temporaryFile();
+  const env = { DATABASE_URL: file.url };
+  const { storage } = await openStorage(file.url);
+  await storage.migrate();
+  const [Changed, Sent] = [event<object>("prices.changed"), event<object>("prices.sent")];
+  const notify = receiver(Changed, "notify", async (_, ctx) => {
+    if (ctx.target === "c-15") throw new Error("certificate has expired");
+    await fire(await ctx.transaction(), Sent({}));
+  }, { maxAttempts: 1, targets: () => Array.from({ length: 30 }, (_, index) => `c-${index}`) });
+  await using outbox = createOutbox({ storage, receivers: [notify], events: [Sent] });
+  const eventId = (await outbox.transaction((tx) => fire(tx, Changed({}))))!;
+  await deliverPending(outbox);
+  const deliveries = await storage.findDeliveries({ eventId });
+  const idOf = (target: string): string => deliveries.find((one) => one.target === target)!.id;
+  async function show(id: string): Promise<{ text: string; targets: string[] }> {
+    await using terminal = startOnTerminal(new URL("../../../relay.ts", import.meta.url), { args: ["show", id], env });
+    assert.equal(await terminal.exited, 0);
+    return { text: terminal.shown, targets: [...new Set(terminal.shown.match(/(?<=\[)c-\d+/g))] };
+  }
+
+  const requested = await show(idOf("c-7"));
+  assert.deepEqual(requested.targets, ["c-7"]);
+  assert.match(requested.text, /has 29 other deliveries: 1 dead, 28 succeeded\./);
+  assert.ok(requested.text.includes(`"owed deliveries --event-id ${eventId}"`), requested.text);
+  assert.ok(requested.text.includes(`caused 29 events; see "owed show ${eventId}"`), requested.text);
+  assert.doesNotMatch(requested.text, /prices\.sent/);
+
+  const whole = await show(eventId);
+  assert.equal(whole.targets.length, 3);
+  assert.match(whole.text, /\[c-15\] dead.*certificate has expired.*27 other deliveries: 27 succeeded/s);
+
+  const piped = await relay(["show", idOf("c-7")], { env });
+  assert.equal(JSON.parse(piped.stdout).deliveries.length, 30);
+  assert.equal(piped.stdout, (await relay(["show", eventId], { env })).stdout);
 });
 
 it("shows a consumed message and fails for a missing one", async () => {
