@@ -40,5 +40,7 @@ export async function printChange(
 
 function restoreHint(reason: string): string {
   if (reason !== "orphaned" && reason !== "cancelled") return "";
-  return `; to restore by id, pass the ids to "${owedCommand("replay", ["--delivery-id", "-"], "--yes")}"`;
+  // The same ids may include deliveries that succeeded, which a replay would repeat.
+  const command = owedCommand("replay", ["--status", reason], ["--delivery-id", "-"], "--yes");
+  return `; to restore by id, pass the ids to "${command}"`;
 }

@@ -22,7 +22,7 @@ function deadFinding({ dead, receivers }: HealthRecord): Finding {
     what: `${deliveriesAre(dead)} dead, for ${counts.join(", ")}`,
     hint: `See the errors with \`${owedCommand("dead")}\`, fix their cause, then run ` +
       `\`${owedCommand("requeue", ...some.map(({ receiverKey }) => ["--receiver", receiverKey] as const))}\`. ` +
-      `If they should never run, use \`${owedCommand("dismiss")}\``,
+      `If they should never run, use \`${dismissCommand("dead")}\``,
   };
 }
 
@@ -32,8 +32,8 @@ function blockedKeysFinding({ receiverKey, keys }: BlockedKeys): Finding {
     id: "W010",
     level: "info",
     what: `receiver "${receiverKey}" has ${countOf(keys, "ordering key")} blocked by a dead delivery`,
-    hint: `Fix the cause and run \`${owedCommand("requeue", ["--receiver", receiverKey])}\`, or unblock the keys ` +
-      `that \`${owedCommand("status")}\` lists`,
+    hint: `Fix the cause and run \`${owedCommand("requeue", ["--receiver", receiverKey])}\`, which retries all ` +
+      `its dead deliveries, or unblock the keys that \`${owedCommand("status")}\` lists`,
   };
 }
 
@@ -44,6 +44,10 @@ function orphanedFinding({ orphaned, receivers }: HealthRecord): Finding {
     level: "info",
     what: `${deliveriesAre(orphaned)} orphaned, for ${counts.join(", ")}`,
     hint: "If they are still needed, deploy a release that lists the receiver, then run " +
-      `\`${owedCommand("replay", ["--status", "orphaned"])}\`. Otherwise use \`${owedCommand("dismiss")}\``,
+      `\`${owedCommand("replay", ["--status", "orphaned"])}\`. Otherwise use \`${dismissCommand("orphaned")}\``,
   };
+}
+
+function dismissCommand(status: "dead" | "orphaned"): string {
+  return owedCommand("dismiss", ["--status", status], ["--reason", "not needed"]);
 }

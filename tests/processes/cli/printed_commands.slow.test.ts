@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { createOutbox, fire, pause } from "../../../mod.ts";
+import { cancelDeliveries, createOutbox, fire, pause } from "../../../mod.ts";
 import { shellWord } from "../../../src/util/command_line.ts";
 import { runtimePath, startExecutable, thisRuntime } from "../../support/processes.ts";
 import { startOnTerminal } from "../../support/terminal.ts";
@@ -112,6 +112,22 @@ it("an application's own log has a placeholder, which the command explains and a
   assert.equal((await given.json(commandIn(delivery, "requeue"), given.urls)).requeued, 1);
   assert.match((await given.json(commandIn(message, "show"), given.urls))[0].lastError, /SMTP rejected/);
   assert.equal((await given.json(commandIn(message, "messages replay"), given.urls)).replayed, 1);
+});
+
+it("the command that restores skipped deliveries repeats none that succeeded", async () => {
+  using given = project();
+  await placeOrder(given.urls.US_URL);
+  await given.shell(`owed ${shellWord(MODULE)} ${OPTIONS} --outbox us --once`, { MAIL: "up" });
+  await placeOrder(given.urls.US_URL);
+  {
+    await using outbox = mailOutbox("us", given.urls.US_URL);
+    await cancelDeliveries(outbox, { deliveryIds: ["2"], reason: "by mistake" });
+  }
+  const ids = ["--delivery-id", "1", "--delivery-id", "2"];
+  const args = ["requeue", MODULE, "--env-file", "my settings.env", "--outbox", "us", ...ids];
+  await using terminal = startOnTerminal(RELAY, { args, cwd: given.cwd });
+  await terminal.exited;
+  assert.equal((await given.json(`printf '1\\n2\\n' | ${commandIn(terminal.shown, "replay")}`)).reopened, 1);
 });
 
 it("a shell reads a quoted word back unchanged", async () => {
