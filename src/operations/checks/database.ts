@@ -50,7 +50,9 @@ export function databaseFindings(
       id: "S002",
       level: "error",
       what: `the index ${index} cannot be used: its build failed or has not ended`,
-      hint: `Wait for the build, or rebuild it: reindex index concurrently ${index}`,
+      // Without its schema, the name would find nothing, or another schema's index.
+      hint: "Wait for the build, or rebuild it, with the outbox's schema for SCHEMA: " +
+        `reindex index concurrently SCHEMA."${index.replaceAll('"', '""')}"`,
     });
   }
   for (const { table, isPublished } of inspection.withoutReplicaIdentity ?? []) {
@@ -130,6 +132,7 @@ function deadFinding({ table, dead, live }: DeadRows): Finding {
     id: "D002",
     level: "warning",
     what: `the table ${table} has ${dead} dead rows beside ${live} live ones: autovacuum is far behind`,
-    hint: "Check whether it is blocked (D001); otherwise vacuum the table and give autovacuum more workers",
+    hint: "Check whether it is blocked (D001), or held back by a long transaction on a standby with " +
+      "hot_standby_feedback on; otherwise vacuum the table and give autovacuum more workers",
   };
 }

@@ -47,6 +47,19 @@ describe("database checks", () => {
     ]);
   });
 
+  it("name the schema and quote the index in the advice to rebuild it", () => {
+    const [finding] = databaseFindings({ ...well, invalidIndexes: ['By "key"'] }, { hears: true });
+    assert.match(finding!.hint, /reindex index concurrently SCHEMA\."By ""key"""$/);
+  });
+
+  it("name a standby's transaction as a cause of dead tuples", () => {
+    const deadRows = [{ table: "deliveries", dead: 100_001, live: 0 }];
+    assert.match(
+      databaseFindings({ ...well, deadRows }, { hears: true })[0]!.hint,
+      /standby with hot_standby_feedback/,
+    );
+  });
+
   it("report long transactions and lagging replication slots", () => {
     const held = (
       by: "transaction" | "prepared transaction" | "replication slot",
