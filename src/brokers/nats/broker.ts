@@ -2,6 +2,7 @@ import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import { type Duration, millisecondsOf } from "../../util/duration.ts";
 import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
+import { encodeHeader } from "../../messaging/cloud_event.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { beforeSending, blameFor, withFailureCause } from "../../util/failure_policy.ts";
 import { causeOf } from "./causes.ts";
@@ -193,6 +194,8 @@ function headersOf<T extends { set(name: string, value: string): unknown }>(
   const set = (name: string, value: string) => headers.set(name, value.replace(/[\r\n]+/g, " "));
   for (const [name, value] of Object.entries(message.headers)) set(name, value);
   set("content-type", message.contentType);
+  // Unlike the other bindings of CloudEvents, the one for NATS carries a binary event's media type as an attribute.
+  if ("ce-specversion" in message.headers) set("ce-datacontenttype", encodeHeader(message.contentType));
   set("event-version", String(message.version));
   if (message.key !== null) set("key", encodeToken(message.key));
   return headers;

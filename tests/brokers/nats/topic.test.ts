@@ -113,6 +113,18 @@ describe("NATS topics", () => {
     );
   });
 
+  it("gives only a binary CloudEvent its media type as an attribute", async () => {
+    await using place = new NatsFixture();
+    await using one = await worker(place, "search");
+    await send(place.broker, message(1, { headers: { "ce-specversion": "1.0" } }));
+    await send(place.broker, message(2, { contentType: "application/cloudevents+json" }));
+    await waitFor(() => one.taken.length === 2, { what: "both" });
+    assert.deepEqual(one.taken.map(({ headers }) => [headers["content-type"], headers["ce-datacontenttype"]]), [
+      ["application/json", "application/json"],
+      ["application/cloudevents+json", undefined],
+    ]);
+  });
+
   it("rejects invalid options", () => {
     const open = () => Promise.reject(new Error("never asked"));
     for (
