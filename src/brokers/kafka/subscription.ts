@@ -5,7 +5,7 @@ import { isConfluent, requireFromBeginning } from "./confluent.ts";
 import { causeOf, describeConsumerError } from "./errors.ts";
 import { fromKafkaHeaders } from "./headers.ts";
 import { fieldText } from "../../messaging/content.ts";
-import { keepSubscribed, receiveWithRetry } from "../shared/retry.ts";
+import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 import { isInstance } from "../../util/realm.ts";
 
@@ -118,13 +118,24 @@ async function consumeQueue(
   queue: Queue,
   work: ConsumeOptions,
 ): Promise<void> {
-  await keepSubscribed((status) => new GroupMember(open(queue.name), queue, work).run(status.up), {
+  let isReplacingCrashed = false;
+  const consume = (status: SubscriptionStatus): Promise<void> =>
+    new GroupMember(open(queue.name), queue, work).run({
+      onJoined(): void {
+        isReplacingCrashed = false;
+        status.up();
+      },
+      onCrash: () => void (isReplacingCrashed = true),
+    });
+  await keepSubscribed(consume, {
     broker: "Kafka",
     what: `topic "${work.prefix}${queue.topic}" of Kafka as group "${queue.name}"`,
     signal: work.signal,
     onReady: work.onReady,
     onOutage: work.onOutage,
     causeOf,
+    // A consumer that crashes has connected and subscribed, so its setup works, even if it has yet to join its group.
+    isTransient: () => isReplacingCrashed,
     describeError: describeConsumerError,
   });
 }
@@ -149,6 +160,11 @@ interface Delivered {
   readonly headers?: Readonly<Record<string, unknown>>;
 }
 
+interface MemberListener {
+  onJoined(): void;
+  onCrash(): void;
+}
+
 /** One consumer in its group. */
 class GroupMember {
   readonly #consumer: KafkaConsumer | ConfluentConsumer;
@@ -163,7 +179,7 @@ class GroupMember {
     this.#options = work;
   }
 
-  async run(onJoined: () => void): Promise<void> {
+  async run({ onJoined, onCrash }: MemberListener): Promise<void> {
     const consumer = this.#consumer;
     const { signal, prefix, concurrency } = this.#options;
     const { promise: ended, resolve, reject } = Promise.withResolvers<void>();
@@ -171,8 +187,13 @@ class GroupMember {
     ended.catch(() => {});
     // Confluent's client has no events: it logs errors and retries by itself.
     const isKafkaJs = !isConfluentConsumer(consumer);
+    let hasCrashed = false;
     if (isKafkaJs) {
-      consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => reject(payload.error));
+      consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => {
+        hasCrashed = true;
+        onCrash();
+        reject(payload.error);
+      });
     }
     const stop = () => resolve();
     signal.addEventListener("abort", stop);
@@ -181,15 +202,15 @@ class GroupMember {
       await consumer.connect();
       if (!isKafkaJs) requireFromBeginning(consumer);
       await consumer.subscribe({ topic: prefix + this.#queue.topic, ...isKafkaJs && { fromBeginning: true } });
-      const joined = consumer.run({
+      const started = consumer.run({
         // Confluent's auto-commit is safe either way: it covers only resolved offsets.
         ...isKafkaJs && { autoCommit: false },
         eachBatchAutoResolve: false,
         partitionsConsumedConcurrently: concurrency,
         eachBatch: (batch: Batch) => this.#processBatch(batch),
       });
-      // run() also resolves after a crash, but `ended` has rejected by then.
-      await Promise.race([ended, joined.then(onJoined)]);
+      // In kafkajs, run() also resolves if the consumer crashed while joining.
+      await Promise.race([ended, started.then(() => hasCrashed || onJoined())]);
       await ended;
     } finally {
       signal.removeEventListener("abort", stop);

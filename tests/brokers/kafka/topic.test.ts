@@ -7,6 +7,7 @@ import {
   type ISocketFactoryArgs,
   Kafka,
   logLevel,
+  type PartitionAssigner,
   Partitioners,
   type ProducerConfig,
 } from "kafkajs";
@@ -332,6 +333,32 @@ describe("topics on the Kafka mock", () => {
       what: "the broker to be back",
     });
     await waitFor(() => one.bodies.includes(2), { what: "the second" });
+  });
+
+  it("keeps retrying after a crash while joining, and is ready only once it has joined", async () => {
+    await using place = new Fixture();
+    const steps: unknown[] = [];
+    const refusing: PartitionAssigner = () => ({
+      name: "refusing",
+      version: 1,
+      assign: () => Promise.resolve([]),
+      protocol: () => assert.fail("Cannot join"),
+    });
+    const timings = { groupId: place.prefix, sessionTimeout: SESSION_TIMEOUT_MS, heartbeatInterval: 500 };
+    const consumers = [
+      place.kafka.consumer({ ...timings, partitionAssigners: [refusing] }),
+      client("127.0.0.1:1").consumer(timings),
+      place.kafka.consumer({ ...timings, maxWaitTimeInMs: 100 }),
+    ];
+    const open = () => (steps.push("open"), consumers.shift()!);
+    const stop = new AbortController();
+    await kafkaSubscription(open, { prefix: place.prefix }).run([{ topic: "a", name: "a" }], async () => {}, {
+      concurrency: 1,
+      signal: stop.signal,
+      onReady: () => (steps.push("ready"), stop.abort()),
+      onOutage: (cause) => steps.push(cause),
+    });
+    assert.deepEqual(steps, ["open", "unknown cause", "open", "no connection", "open", "ready", null]);
   });
 
   it("reports an unavailable server on subscribe", async () => {
