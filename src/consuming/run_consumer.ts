@@ -68,8 +68,8 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady", "waitF
  * its outcome commits, so the broker keeps it during a database outage.
  *
  * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started. If the broker
- * failed, `/readyz` only warns. If the broker or the database failed, `/livez` first waits for the health app's
- * `patience`.
+ * failed, `/readyz` only warns, unless the credentials were rejected: then it fails until that consumer has subscribed.
+ * If the broker or the database failed, `/livez` first waits for the health app's `patience`.
  *
  * @param consumer the result of `consumer()`
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`
@@ -150,7 +150,7 @@ function withFailureTracking(
   subscription: Subscription,
   progress: Progress,
 ): Subscription {
-  // The outage outlasts this worker, so that the readiness probe still warns while the next one tries to connect.
+  // The outage outlasts this worker, so that the readiness probe still reports it while the next one tries to connect.
   const outageKey = `ended consumer ${name}`;
   return {
     name: subscription.name,
@@ -171,7 +171,11 @@ function withFailureTracking(
         progress.hasBrokerFailed = !hasOnReadyFailed;
         if (progress.hasBrokerFailed && !options.signal.aborted) {
           const cause = failureCauseOf(error);
-          core?.liveness.brokerOutages.set(outageKey, { name, cause: cause ? describeCause(cause) : errorType(error) });
+          core?.liveness.brokerOutages.set(outageKey, {
+            name,
+            cause: cause ? describeCause(cause) : errorType(error),
+            endedByCredentials: cause === "credentialsRejected",
+          });
         }
         throw error;
       }

@@ -1,5 +1,6 @@
 import type { Core } from "../core.ts";
 import { DatabaseUnreachable, MigrationsDiffer, MigrationsMissing } from "../errors.ts";
+import type { BrokerOutage } from "../util/liveness.ts";
 import { errorType } from "../util/log.ts";
 import type { MissingRight } from "../storage/operations.ts";
 import type { Migration } from "../storage/storage.ts";
@@ -47,7 +48,8 @@ export interface ReadinessQueries {
  * Checks that the process is not stopping, that no worker has ended with an error, and that the database is reachable
  * and migrated. If a relay runs here, also checks its database privileges; a process that only fires needs fewer.
  *
- * A broker's failure is only a warning: the process can still serve requests and fire, which is the point of an outbox.
+ * A broker's outage is only a warning: the process can still serve requests and fire, which is the point of an outbox.
+ * A consumer that ended with rejected credentials fails the probe, so that a release with a wrong password is stopped.
  */
 export async function checkReadiness(
   core: Core,
@@ -56,13 +58,26 @@ export async function checkReadiness(
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
   const problem = core.liveness.workers.failures.find(({ isBrokerFailure }) => !isBrokerFailure)?.description ??
+    findRejectedConsumer(core) ??
     findDatabaseOutage(core) ??
     await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
   if (problem !== undefined) return { ok: false, body: { status: "unavailable", problem } };
-  const warnings = [...core.liveness.brokerOutages.values()]
-    .map(({ name, cause }) => `consumer "${name}" cannot receive from its broker: ${cause}`);
+  const warnings = [...core.liveness.brokerOutages.values()].map(describeOutage);
   return { ok: true, body: { status: "ready", ...warnings.length > 0 && { warnings } } };
+}
+
+/**
+ * Reads the outages, because the workers' failures are forgotten as soon as a restart begins. In a restart loop, the
+ * probe would then pass during each attempt, and one pass is enough for a rollout to continue.
+ */
+function findRejectedConsumer({ liveness }: Core): string | undefined {
+  const outage = [...liveness.brokerOutages.values()].find(({ endedByCredentials }) => endedByCredentials);
+  return outage && describeOutage(outage);
+}
+
+function describeOutage({ name, cause }: BrokerOutage): string {
+  return `consumer "${name}" cannot receive from its broker: ${cause}`;
 }
 
 /**

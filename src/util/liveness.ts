@@ -93,13 +93,22 @@ export class RelayLiveness {
   }
 }
 
+/** Why a consumer cannot receive from its broker. */
+export interface BrokerOutage {
+  /** The consumer's name. */
+  readonly name: string;
+  readonly cause: string;
+  /** Whether its run ended because the broker rejected its credentials, which waiting does not repair. */
+  readonly endedByCredentials?: boolean;
+}
+
 /** Relay state that health probes read without querying the database. A process without relays counts as alive. */
 export class Liveness {
   readonly clock: Clock;
   /** Whether this process has fired events or run a consumer. If not, a read-only database may be intended. */
   isWriter = false;
   /** The consumers that cannot receive from their brokers: running workers, and consumers whose run failed. */
-  readonly brokerOutages: Map<string, { readonly name: string; readonly cause: string }> = new Map();
+  readonly brokerOutages: Map<string, BrokerOutage> = new Map();
   readonly workers: WorkerRegistry;
   readonly #relays = new Set<RelayLiveness>();
   readonly #errorFinders = new Set<() => unknown>();

@@ -75,7 +75,8 @@ export function rejectionOf(error: unknown): Rejection | undefined {
 
 // Kafka's error codes, librdkafka's negative ones, and the error classes of kafkajs.
 const CAUSES: CauseTable = [
-  ["credentialsRejected", /Error (58|-169) |SASLAuthentication/],
+  // When connecting fails, Confluent's client replaces the code with -1, so only the text is left.
+  ["credentialsRejected", /Error (58|-169) |SASLAuthentication|Error -1 authentication failure/],
   ["misconfigured", /Error (30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
   ["readOnly", /Error (8|14|15|16|41) /],
   ["full", /Error -184 /],

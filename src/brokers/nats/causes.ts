@@ -3,7 +3,9 @@ import { causeIn, type CauseTable } from "../shared/causes.ts";
 
 // The -ERR messages of the NATS protocol, JetStream's error codes, and the client's own errors.
 const CAUSES: CauseTable = [
-  ["credentialsRejected", /AuthorizationError|UserAuthenticationExpiredError|Authentication Timeout/],
+  // The client calls this an AuthorizationError, but the login only took too long.
+  ["unreachable", /Authentication Timeout/],
+  ["credentialsRejected", /AuthorizationError|UserAuthenticationExpiredError/],
   ["connectionLimit", /maximum (account active )?connections exceeded/i],
   // The limits of an account, a server or a stream, and a failed write.
   ["full", /Error (10002|10023|10028|10047|10077) /],

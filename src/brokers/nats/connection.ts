@@ -20,14 +20,24 @@ const staleErrors = new WeakMap<Connection, unknown>();
  * @throws {Error} if the client is disconnected or gets no reply
  */
 export async function ping(client: object): Promise<void> {
-  const connection = (client as { readonly nc?: Connection }).nc;
+  const connection = connectionOf(client);
   if (typeof connection?.rtt !== "function") return;
   try {
     await replyWithin(timeouts.silenceMs, "a ping", connection.rtt());
     staleErrors.set(connection, connection.protocol?.lastError);
   } catch (error) {
     if (failureCauseOf(error) === "noReply") await connection.reconnect?.();
-    const { lastError } = connection.protocol ?? {};
-    throw isClosed(error) || lastError === staleErrors.get(connection) ? error : lastError ?? error;
+    throw isClosed(error) ? error : recentServerError(client) ?? error;
   }
+}
+
+/** The server's last error since the last successful ping, if any. It explains why the client could not reconnect. */
+export function recentServerError(client: object): unknown {
+  const connection = connectionOf(client);
+  const lastError = connection?.protocol?.lastError;
+  return connection && lastError !== staleErrors.get(connection) ? lastError : undefined;
+}
+
+function connectionOf(client: object): Connection | undefined {
+  return (client as { readonly nc?: Connection }).nc;
 }

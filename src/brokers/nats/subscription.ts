@@ -19,8 +19,9 @@ import { describeClientError } from "../shared/errors.ts";
 import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
 import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
+import { withFailureCause } from "../../util/failure_policy.ts";
 import { causeOf } from "./causes.ts";
-import { ping } from "./connection.ts";
+import { ping, recentServerError } from "./connection.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
@@ -108,8 +109,11 @@ export function natsSubscription(
           void watch(current, status, ended.signal);
           await consume(declared, { receive, concurrency, signal, ackWaitMs });
         } catch (error) {
-          if (isClosed(error)) current = undefined;
-          throw error;
+          if (!isClosed(error)) throw error;
+          // The client closes for good once its credentials are rejected twice, and then says only that it is closed.
+          const reason = current && recentServerError(current);
+          current = undefined;
+          throw reason ? withFailureCause(error as Error, causeOf(reason)) : error;
         } finally {
           ended.abort();
         }

@@ -80,7 +80,10 @@ export async function keepSubscribed(
         );
       }
       const reason = options.fatalReason?.(error);
-      if (reason !== undefined) throw new Error(`Cannot continue consuming from ${broker}: ${reason}`);
+      if (reason !== undefined) {
+        const fatal = new Error(`Cannot continue consuming from ${broker}: ${reason}`);
+        throw withFailureCause(fatal, options.causeOf(error));
+      }
       status.down(error);
     }
     if (!signal.aborted) await systemClock.sleep(Math.min(250 * 2 ** failures, MAX_BACKOFF_MS), signal);

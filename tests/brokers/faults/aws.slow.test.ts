@@ -1,17 +1,20 @@
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { describe } from "node:test";
+import { describe, it } from "node:test";
 import { snsBroker, sqsSubscription } from "../../../src/brokers/aws/mod.ts";
 import { startMoto } from "../../support/moto.ts";
+import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { clientsAt } from "../aws/fixture.ts";
-import { type Clients, type Fault, faultSuite, type Service } from "./suite.ts";
+import { readinessAfterFailure, REJECTED } from "../readiness.ts";
+import { type Clients, type Fault, faultSuite, type Scene, type Service } from "./suite.ts";
 
 const moto = await startMoto();
 
 /** Answers every request with an error, as SNS (XML) and SQS (JSON) write it. moto has no such errors. */
-function refusing(status: number, snsCode: string, sqsCode: string, text: string): Fault["begin"] {
-  return async ({ proxy, repair }) => {
+function refusing(status: number, snsCode: string, sqsCode: string, text: string) {
+  return async ({ proxy, repair }: Pick<Scene<unknown>, "proxy" | "repair">): Promise<void> => {
     const server = createServer((request, response) => {
       const isSqs = request.headers["x-amz-target"] !== undefined;
       const body = isSqs
@@ -49,6 +52,13 @@ const service: Service<Clients> = {
   },
 };
 
+const rejectCredentials = refusing(
+  403,
+  "SignatureDoesNotMatch",
+  "InvalidClientTokenId",
+  "No match.\n\nx-amz-security-token:s3cret",
+);
+
 const faults: Record<string, Fault> = {
   "throttling": {
     begin: refusing(400, "Throttling", "RequestThrottled", "Rate exceeded"),
@@ -56,10 +66,20 @@ const faults: Record<string, Fault> = {
     consumer: ["throttled"],
   },
   "rejected credentials": {
-    begin: refusing(403, "SignatureDoesNotMatch", "InvalidClientTokenId", "No match.\n\nx-amz-security-token:s3cret"),
+    begin: rejectCredentials,
     publisher: ["credentialsRejected"],
     consumer: ["credentialsRejected"],
   },
 };
 
 describe("faults of AWS", { skip: moto.skip }, () => faultSuite("SNS and SQS", service, faults));
+
+it("SNS and SQS: a wrong key fails readiness", { skip: moto.skip }, async () => {
+  await using proxy = await tcpProxy(moto.url);
+  await using repair = new AsyncDisposableStack();
+  await rejectCredentials({ proxy, repair });
+  using clients = clientsAt(proxy.url);
+  for (const options of [{ sns: clients.sns }, { queueUrl: `${proxy.url}/123456789012/orders` }]) {
+    assert.deepEqual(await readinessAfterFailure(sqsSubscription(clients.sqs, options)), REJECTED);
+  }
+});

@@ -1,11 +1,14 @@
+import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
-import { after } from "node:test";
+import { after, it } from "node:test";
 import { jetstream, jetstreamManager } from "@nats-io/jetstream";
 import { connect, headers, type NatsConnection } from "@nats-io/transport-node";
 import { natsBroker, natsSubscription } from "../../../src/brokers/nats/mod.ts";
+import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { startNats } from "../nats/server.ts";
+import { readinessAfterFailure, REJECTED } from "../readiness.ts";
 import { faultSuite, type Scene, TIMEOUT_MS } from "./suite.ts";
 
 /** It applies at startup too. */
@@ -83,4 +86,32 @@ faultSuite("NATS", {
     },
     publisher: ["full"],
   },
+});
+
+it("NATS: a wrong password fails readiness", async () => {
+  await using guarded = await startNats({ users: true });
+  const open = async () => jetstream(await connect({ servers: guarded.url, user: "admin", pass: "wrong" }));
+  assert.deepEqual(await readinessAfterFailure(natsSubscription(open)), REJECTED);
+});
+
+it("NATS: a client that closes because its credentials are no longer accepted fails readiness", async () => {
+  await using guarded = await startNats({ users: true });
+  await using proxy = await tcpProxy(server.url);
+  const connection = await connect({ servers: proxy.url, reconnectTimeWait: 200 });
+  const revoke = () => (proxy.moveTo(guarded.url), proxy.cut("end"));
+  assert.deepEqual(await readinessAfterFailure(natsSubscription(jetstream(connection)), revoke), REJECTED);
+});
+
+it("NATS: a login that times out only warns", async () => {
+  const slow = createServer((socket) => {
+    socket.on("error", () => {}).write('INFO {"version":"2.9.0","auth_required":true}\r\n');
+    socket.once("data", () => socket.end("-ERR 'Authentication Timeout'\r\n"));
+  });
+  await once(slow.listen(0, "127.0.0.1"), "listening");
+  using _closing = { [Symbol.dispose]: () => void slow.close() };
+  const servers = `nats://127.0.0.1:${(slow.address() as AddressInfo).port}`;
+  assert.deepEqual(await readinessAfterFailure(natsSubscription(async () => jetstream(await connect({ servers })))), [
+    200,
+    { status: "ready", warnings: ['consumer "reader" cannot receive from its broker: no connection'] },
+  ]);
 });

@@ -1,7 +1,9 @@
-import { after } from "node:test";
+import assert from "node:assert/strict";
+import { after, it } from "node:test";
 import { type ChannelModel, connect } from "amqplib";
 import { rabbitmqBroker, rabbitmqSubscription } from "../../../src/brokers/rabbitmq/mod.ts";
 import { startBroker } from "../../support/brokers.ts";
+import { readinessAfterFailure, REJECTED } from "../readiness.ts";
 import { faultSuite } from "./suite.ts";
 
 const server = await startBroker("AMQP_URL");
@@ -53,4 +55,10 @@ faultSuite("RabbitMQ", {
     },
     publisher: ["full"],
   },
+});
+
+it("RabbitMQ: a wrong password fails readiness", async () => {
+  const url = Object.assign(new URL(server.url), { username: "guest", password: "s3cret" });
+  const subscription = rabbitmqSubscription(async () => await (await connect(url.href)).createChannel());
+  assert.deepEqual(await readinessAfterFailure(subscription), REJECTED);
 });

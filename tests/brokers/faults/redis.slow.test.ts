@@ -1,8 +1,10 @@
-import { after } from "node:test";
+import assert from "node:assert/strict";
+import { after, it } from "node:test";
 import { Redis } from "ioredis";
 import { redisBroker, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { startBroker } from "../../support/brokers.ts";
 import { freePort } from "../../support/free_port.ts";
+import { readinessAfterFailure, REJECTED } from "../readiness.ts";
 import { faultSuite, type Scene } from "./suite.ts";
 
 const server = await startBroker("REDIS_URL");
@@ -13,7 +15,7 @@ after(async () => {
 });
 
 /** Changes a setting for the length of the fault. */
-async function configure({ repair }: Scene<unknown>, name: string, value: string): Promise<void> {
+async function configure({ repair }: Pick<Scene<unknown>, "repair">, name: string, value: string): Promise<void> {
   const before = await admin.call("CONFIG", "GET", name) as object;
   await admin.call("CONFIG", "SET", name, value);
   repair.defer(async () => void await admin.call("CONFIG", "SET", name, Object.values(before).at(-1)));
@@ -74,4 +76,12 @@ faultSuite("Redis", {
     publisher: ["noReply"],
     consumer: ["noReply"],
   },
+});
+
+it("Redis: a wrong or missing password fails readiness", async () => {
+  await using repair = new AsyncDisposableStack();
+  await configure({ repair }, "requirepass", "right");
+  for (const options of [{ password: "s3cret" }, { password: "s3cret", enableOfflineQueue: false }, {}]) {
+    assert.deepEqual(await readinessAfterFailure(redisSubscription(() => new Redis(server.url, options))), REJECTED);
+  }
 });

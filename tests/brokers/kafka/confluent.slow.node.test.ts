@@ -8,9 +8,11 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { hasMicromamba } from "../../support/conda.ts";
 import { confluentClientPath } from "../../support/confluent.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { readinessAfterFailure, REJECTED } from "../readiness.ts";
 import { brokerSuite, isOutage, message, send, untilSent, worker } from "../suite.ts";
 import { SESSION_TIMEOUT_MS, startMockCluster } from "./mock_cluster.ts";
+import { startRejectingServer } from "./rejecting_server.ts";
 
 const skip = !hasMicromamba() && "building Confluent's client needs micromamba";
 const { KafkaJS } = skip ? { KafkaJS: undefined } : createRequire(import.meta.url)(confluentClientPath());
@@ -120,6 +122,23 @@ describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
       what: "the warning",
     });
   });
+
+  const sasl = { mechanism: "plain", username: "reader", password: "s3cret" } as const;
+  const consumers = {
+    "Confluent's client": (brokers: string[], groupId: string) =>
+      new KafkaJS.Kafka({ kafkaJS: { brokers, sasl, logLevel: KafkaJS.logLevel.NOTHING } })
+        .consumer({ kafkaJS: { groupId, fromBeginning: true } }),
+    kafkajs: (brokers: string[], groupId: string) =>
+      new kafkajs.Kafka({ brokers, sasl, connectionTimeout: HANG_LIMIT_MS, logLevel: kafkajs.logLevel.NOTHING })
+        .consumer({ groupId }),
+  };
+  for (const [client, create] of Object.entries(consumers)) {
+    it(`fails readiness for a wrong password with ${client}`, async () => {
+      using server = await startRejectingServer();
+      const subscription = kafkaSubscription((groupId) => create([server.address], groupId));
+      assert.deepEqual(await readinessAfterFailure(subscription), REJECTED);
+    });
+  }
 
   const producers = {
     "Confluent's client": (address: string) => confluent(address).producer({ retries: 0, "linger.ms": 300 }),

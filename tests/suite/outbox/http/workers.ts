@@ -11,6 +11,7 @@ import {
 } from "../../../../mod.ts";
 import { keepSubscribed } from "../../../../src/brokers/shared/retry.ts";
 import { unavailable } from "../../../../src/storage/shared/errors.ts";
+import type { FailureCause } from "../../../../src/util/failure_policy.ts";
 import { untilAborted } from "../../../../src/util/timeout.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
@@ -60,11 +61,14 @@ const silentBroker: Subscription = {
   },
 };
 
-const unreachableBroker: Subscription = {
-  name: "unreachable",
-  run: (_queues, _receive, options) =>
-    keepSubscribed(crash, { ...options, broker: "it", causeOf: () => "unreachable" }),
-};
+function failingBroker(cause: FailureCause): Subscription {
+  return {
+    name: "failing",
+    run: (_queues, _receive, options) => keepSubscribed(crash, { ...options, broker: "it", causeOf: () => cause }),
+  };
+}
+
+const unreachableBroker = failingBroker("unreachable");
 
 function consume(outbox: Outbox, options: Options, name = "billing", broker = silentBroker): Promise<unknown> {
   const handlers = { paid: handle(event<null>("orders.paid"), () => {}) };
@@ -191,6 +195,23 @@ export const workerProbeCases: Cases = {
     };
     await consume(outbox, briefly(), "billing", connecting);
     assert.deepEqual([await probes(outbox), await get("/readyz")], [HEALTHY, { status: "ready" }]);
+  }),
+
+  "rejected broker credentials fail readiness until the consumer has subscribed": aboutTime(async (given) => {
+    const outbox = given.outbox([onOrder("stock")]);
+    const rejected = [200, 503, 'consumer "billing" cannot receive from its broker: credentials rejected'];
+    await assert.rejects(consume(outbox, {}, "billing", failingBroker("credentialsRejected")), /Cannot subscribe/);
+    await consume(outbox, briefly(), "search");
+    assert.deepEqual(await probes(outbox), rejected);
+    const connecting: Subscription = {
+      name: "slow",
+      async run(...args) {
+        assert.deepEqual(await probes(outbox), rejected);
+        await silentBroker.run(...args);
+      },
+    };
+    await consume(outbox, briefly(), "billing", connecting);
+    assert.deepEqual(await laterProbes(outbox), HEALTHY);
   }),
 
   "a failed relay is replaced once all its lanes are served": aboutTime(async (given) => {
