@@ -60,8 +60,8 @@ export interface Core<Client = unknown> {
   readonly searchAfterPass: (hasDelivered: boolean) => Promise<unknown> | undefined;
   /** Records, in the background, a success whose row is not kept. */
   readonly rememberSuccess: (receiverKey: string) => void;
-  /** JSON text of the trace that a fire belongs to, or null. */
-  readonly traceContext: () => string | null;
+  /** JSON text of the trace that a fire belongs to, or null. Undefined if the outbox stores no traces. */
+  readonly traceContext: (() => string | null) | undefined;
   /** Wraps each durable attempt, see `CreateOutboxOptions.aroundDelivery`. */
   readonly aroundDelivery: AroundDelivery | undefined;
   /** The queue for receivers with `site: "task"`. */

@@ -158,7 +158,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
       return searching;
     },
     rememberSuccess: (receiverKey) => trackWrite(recordSuccess(core as Core, receiverKey)),
-    traceContext: () => traceText(traceContext),
+    traceContext: traceContext && (() => traceText(traceContext)),
     aroundDelivery,
     tasks,
     background,
@@ -197,8 +197,7 @@ function requireTasks(registry: Registry, tasks: TaskBackend | undefined): void 
 }
 
 // A tracer's error must not fail a fire.
-function traceText(traceContext: CreateOutboxOptions["traceContext"]): string | null {
-  if (traceContext === undefined) return null;
+function traceText(traceContext: NonNullable<CreateOutboxOptions["traceContext"]>): string | null {
   try {
     const carrier = traceContext();
     return Object.keys(carrier).length === 0 ? null : JSON.stringify(carrier);

@@ -149,8 +149,8 @@ export class HandlerContext implements ConsumerContext, FiringSource {
   }
 
   get cause(): Cause {
-    const { messageId, correlationId = messageId } = this.#received.envelope;
-    return { eventId: messageId, correlationId, receiverKey: this.consumer, durable: true };
+    const { messageId, correlationId = messageId, trace } = this.#received.envelope;
+    return { eventId: messageId, correlationId, receiverKey: this.consumer, durable: true, trace };
   }
 
   /** Attributes fired events to this message, ignoring the cause and scope of the code that runs the consumer. */

@@ -14,6 +14,8 @@ export interface Cause {
   readonly receiverKey: string;
   /** Whether the receiver can be retried, which would repeat a fire outside its transaction. */
   readonly durable: boolean;
+  /** The trace that `openTelemetry()` continues if no span is active. A durable attempt has a span, so it sets none. */
+  readonly trace?: Readonly<Record<string, string>> | undefined;
 }
 
 /** The options of one `suppressed` block. */
@@ -93,6 +95,12 @@ export function runWithAmbient<R, Arguments extends unknown[]>(
   ...args: Arguments
 ): R {
   return storage.run(by, work, ...args);
+}
+
+/** Runs `work` in the current async context, with another cause. */
+export function runWithCause<R>(cause: Cause, work: () => R): R {
+  const outer = storage.getStore();
+  return storage.run({ cause, scope: outer?.scope ?? NO_SCOPE, transaction: outer?.transaction }, work);
 }
 
 /** Creates a transaction marker nested in the current one. */

@@ -11,7 +11,15 @@ import { logger } from "../util/log.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
 import { uuidv7 } from "../util/uuid.ts";
 import type { OnCommitCall } from "./after_commit.ts";
-import { ambient, type Cause, correlationOf, NO_SCOPE, type ScopeValues, suppressionOf } from "./ambient.ts";
+import {
+  ambient,
+  type Cause,
+  correlationOf,
+  NO_SCOPE,
+  runWithCause,
+  type ScopeValues,
+  suppressionOf,
+} from "./ambient.ts";
 import { ChainStep, stepName } from "./chain.ts";
 import { buildDeliveries, immediateDeliveries } from "./deliveries.ts";
 import { warnOfDroppedFields } from "./dropped_field_warning.ts";
@@ -135,7 +143,7 @@ function prepare(
       scope: encodeFacts(scopeValues),
       correlationId: correlationOf(cause, scopeValues) ?? null,
       causationId: cause?.eventId ?? null,
-      trace: core.traceContext(),
+      trace: traceOf(core, cause),
       dedupeKey: dedupeKey ?? null,
       suppressedReason: suppression?.reason ?? null,
       retentionSeconds: definition.retention.retentionSeconds,
@@ -156,6 +164,12 @@ function warnIfLarge(eventName: string, payload: string): void {
     event: eventName,
     characters: payload.length,
   });
+}
+
+function traceOf({ traceContext }: Core, cause: Cause | undefined): string | null {
+  if (traceContext === undefined) return null;
+  // `openTelemetry()` reads the cause from the async context, which a callback that calls `fire(ctx)` may have lost.
+  return cause?.trace === undefined ? traceContext() : runWithCause(cause, traceContext);
 }
 
 function encodeFacts(scopeValues: ScopeValues): string | null {

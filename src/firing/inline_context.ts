@@ -130,6 +130,7 @@ export class InlineContext implements DeliveryContext {
       correlationId: this.#event.correlationId ?? this.#event.id,
       receiverKey: this.receiverKey,
       durable: false,
+      trace: this.#event.trace === null ? undefined : this.trace,
     };
   }
 }

@@ -146,7 +146,7 @@ export function causedBy<R>(eventId: string, work: () => R, correlationId?: stri
   requireName(eventId, "name a cause", "the event's id");
   const outer = ambient();
   const correlation = toStorableText(correlationId, "correlationId") ?? outer?.scope.correlationId ?? eventId;
-  const cause = { eventId, correlationId: correlation, receiverKey: "", durable: false };
+  const cause = { eventId, correlationId: correlation, receiverKey: "", durable: false, trace: outer?.cause?.trace };
   return runWithAmbient({ ...layer(outer, outer?.scope ?? NO_SCOPE), cause }, work);
 }
 

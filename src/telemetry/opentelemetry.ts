@@ -19,7 +19,9 @@
  * @module
  */
 import {
+  type Context,
   context,
+  isSpanContextValid,
   propagation,
   ROOT_CONTEXT,
   type Span,
@@ -31,6 +33,7 @@ import {
 import type { AroundDelivery } from "../declaration/around.ts";
 import type { DeliveryContext } from "../declaration/context.ts";
 import { NoLongerNeeded } from "../errors.ts";
+import { ambient } from "../firing/ambient.ts";
 import { isThrown, NotYet } from "../retry/control_errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { MESSAGING, OWED } from "./attributes.ts";
@@ -52,7 +55,7 @@ export interface OpenTelemetryOptions {
 
 /** The `createOutbox` options that enable tracing. */
 export interface OpenTelemetryHooks {
-  /** Returns the active trace context, which `fire` stores with the event. */
+  /** Returns the trace context that `fire` stores with the event: the active span's, or else the handled message's. */
   readonly traceContext: () => Record<string, string>;
   /** Wraps each attempt in a span. */
   readonly aroundDelivery: AroundDelivery;
@@ -89,7 +92,7 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): OpenTelemetry
   return {
     traceContext: () => {
       const carrier: Record<string, string> = {};
-      propagation.inject(context.active(), carrier);
+      propagation.inject(firingContext(), carrier);
       return carrier;
     },
     aroundDelivery: async (ctx, next) => {
@@ -110,9 +113,25 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): OpenTelemetry
   };
 }
 
+/** The active context. If it has no span, as in a consumer's handler, it continues the trace of the event's cause. */
+function firingContext(): Context {
+  const active = context.active();
+  const inherited = ambient()?.cause?.trace;
+  if (inherited === undefined) return active;
+  const own = trace.getSpanContext(active);
+  if (own !== undefined && isSpanContextValid(own)) return active;
+  // A message's trace comes from another service, so it goes through the propagator, which drops an invalid one.
+  const parent = spanContextIn(inherited);
+  return parent === undefined ? active : trace.setSpanContext(active, parent);
+}
+
+function spanContextIn(carrier: Readonly<Record<string, string>>): SpanContext | undefined {
+  return trace.getSpanContext(propagation.extract(ROOT_CONTEXT, carrier));
+}
+
 function tryStartSpan(tracer: () => SpanTracer, ctx: DeliveryContext): Span | undefined {
   try {
-    const fired = trace.getSpanContext(propagation.extract(ROOT_CONTEXT, ctx.trace));
+    const fired = spanContextIn(ctx.trace);
     return tracer().startSpan(`process ${ctx.eventName}`, {
       kind: SpanKind.CONSUMER,
       attributes: attributesOf(ctx),

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { AsyncResource } from "node:async_hooks";
 import { afterEach, beforeEach, describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import {
   context,
+  INVALID_SPAN_CONTEXT,
   isSpanContextValid,
   propagation,
   SpanKind,
@@ -19,14 +21,25 @@ import {
 } from "@opentelemetry/sdk-trace-base";
 import {
   type AroundDelivery,
+  attributed,
+  causedBy,
   composeAround,
+  consumer,
+  type ConsumerContext,
   type CreateOutboxOptions,
   deliverPending,
   event,
   fire,
+  type FireInto,
+  handle,
+  type IncomingMessage,
   NoLongerNeeded,
   NotYet,
+  type Outbox,
+  receiveMessage,
   receiver,
+  retryParked,
+  runConsumer,
 } from "../../../mod.ts";
 import { openTelemetry } from "../../../src/telemetry/opentelemetry.ts";
 import { MESSAGING, OWED } from "../../../src/telemetry/attributes.ts";
@@ -220,6 +233,108 @@ describe("OpenTelemetry", () => {
     const [parent] = named(exporter.getFinishedSpans(), "process orders.placed");
     const [child] = named(exporter.getFinishedSpans(), "process child");
     assert.equal(child!.links[0]!.context.spanId, parent!.spanContext().spanId);
+  });
+
+  describe("in a consumer", () => {
+    const SENT = `00-${"a".repeat(32)}-${"b".repeat(16)}-01`;
+    const Billed = event<null>("billed");
+    const Mailed = event<null>("mailed");
+    const bill = (into: FireInto) => fire(into, Billed(null));
+
+    function messageOf(body: unknown, headers: Record<string, string> = {}): IncomingMessage {
+      const bytes = new TextEncoder().encode(JSON.stringify(body));
+      return { topic: "orders.placed", id: crypto.randomUUID(), key: null, headers, body: bytes };
+    }
+    const traced = (traceparent = SENT) => messageOf({ traceparent, payload: { orderId: 1 } });
+
+    /** A consumer with this handler. `traces` gives the `traceparent` of each `Billed` event that was fired. */
+    function billingOf(
+      work: (ctx: ConsumerContext, outbox: Outbox) => unknown,
+      options: Partial<CreateOutboxOptions> & { readonly site?: "outside" } = {},
+    ) {
+      const { site, receivers = [], ...outboxOptions } = options;
+      const seen: unknown[] = [];
+      const record = receiver(Billed, "record", (_, ctx) => void seen.push(ctx.trace.traceparent));
+      const outbox = outboxOf([record, ...receivers], outboxOptions);
+      const handlers = { "orders.placed": handle(OrderPlaced, async (_, ctx) => void await work(ctx, outbox)) };
+      return {
+        consumer: consumer("billing", { outbox, handlers, ...site && { site } }),
+        traces: async () => (await deliverPending(outbox), seen),
+        [Symbol.asyncDispose]: () => outbox.close(),
+      };
+    }
+
+    it("continues the trace of a message in any format", async () => {
+      await using billing = billingOf(bill);
+      const data = { orderId: 1 };
+      const messages = [
+        traced(),
+        messageOf({ specversion: "1.0", id: "1", source: "shop", type: "placed", traceparent: SENT, data }),
+        messageOf(data, { "ce-specversion": "1.0", "ce-id": "2", "ce-traceparent": SENT }),
+        messageOf({ type: "orders.placed", data }, { traceparent: SENT }),
+      ];
+      for (const message of messages) await receiveMessage(billing.consumer, message);
+      assert.deepEqual(await billing.traces(), messages.map(() => SENT));
+    });
+
+    it("continues it under runConsumer, and when a parked message is retried", async () => {
+      await using billing = billingOf(bill);
+      await runConsumer(billing.consumer, { name: "one message", run: (_, receive) => receive(traced()) });
+      assert.equal(await receiveMessage(billing.consumer, { ...traced(), redelivered: true }), "parked");
+      assert.deepEqual(await retryParked(billing.consumer), ["processed"]);
+      assert.deepEqual(await billing.traces(), [SENT, SENT]);
+    });
+
+    it("continues it from a savepoint, a scope, and a callback that has lost its async context", async () => {
+      const detached = AsyncResource.bind((work: () => unknown) => work());
+      await using billing = billingOf(async (ctx) => {
+        await ctx.savepoint(bill);
+        await attributed({ actor: "billing" }, () => bill(ctx));
+        await causedBy(crypto.randomUUID(), () => ctx.savepoint(bill));
+        await detached(() => bill(ctx));
+      });
+      await receiveMessage(billing.consumer, traced());
+      assert.deepEqual(await billing.traces(), [SENT, SENT, SENT, SENT]);
+    });
+
+    it("continues it in the handler's own transactions", async () => {
+      await using billing = billingOf(async (_, outbox) => {
+        await outbox.transaction(bill);
+        await bill(outbox);
+      }, { site: "outside" });
+      await receiveMessage(billing.consumer, traced());
+      assert.deepEqual(await billing.traces(), [SENT, SENT]);
+    });
+
+    it("continues it through inline and on-commit receivers", async () => {
+      const receivers = (["inline", "on-commit"] as const)
+        .map((mode) => receiver(Mailed, mode, async (_, ctx) => void await bill(ctx), { mode }));
+      await using billing = billingOf((ctx) => fire(ctx, Mailed(null)), { receivers });
+      await receiveMessage(billing.consumer, traced());
+      assert.deepEqual(await billing.traces(), [SENT, SENT]);
+    });
+
+    it("prefers the application's active span", async () => {
+      const span = tracer.startSpan("bill");
+      await using billing = billingOf(async (ctx) => {
+        await context.with(trace.setSpan(context.active(), span), () => bill(ctx));
+        await context.with(trace.setSpanContext(context.active(), INVALID_SPAN_CONTEXT), () => bill(ctx));
+      });
+      await receiveMessage(billing.consumer, traced());
+      const { traceId, spanId } = span.spanContext();
+      assert.deepEqual(await billing.traces(), [`00-${traceId}-${spanId}-01`, SENT]);
+    });
+
+    it("stores no invalid trace, and none without openTelemetry()", async () => {
+      await using billing = billingOf(bill);
+      for (const message of [traced(), traced("nonsense")]) await receiveMessage(billing.consumer, message);
+      assert.deepEqual(await billing.traces(), [SENT, undefined]);
+      for (const traceContext of [undefined, () => ({})]) {
+        await using untraced = billingOf(bill, { traceContext } as Partial<CreateOutboxOptions>);
+        await receiveMessage(untraced.consumer, traced());
+        assert.deepEqual(await untraced.traces(), [undefined]);
+      }
+    });
   });
 
   it("records an error even if a composed hook catches it", async () => {
