@@ -68,7 +68,7 @@ export async function missedEventFindings(
   if (search.unsearchedSince) {
     texts.push({
       what: `the search for missed events ran out of time at those of ${search.unsearchedSince.toISOString()}`,
-      hint: `A relay continues it, and so does \`${owedCommand("run", "--once")}\``,
+      hint: `A relay continues it, and so does \`${owedCommand("run", "--once")}\`, which also runs due deliveries`,
     });
   }
   return texts.map((text) => ({ id: "R005", level: "info", ...text }));
