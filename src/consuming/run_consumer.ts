@@ -169,7 +169,9 @@ function withFailureTracking(
         await subscription.run(queues, receive, { ...options, onReady });
       } catch (error) {
         progress.hasBrokerFailed = !hasOnReadyFailed;
-        if (progress.hasBrokerFailed && !options.signal.aborted) {
+        // A later outage does not show that rejected credentials have been corrected.
+        const wasRejected = core?.liveness.brokerOutages.get(outageKey)?.endedByCredentials;
+        if (progress.hasBrokerFailed && !options.signal.aborted && !wasRejected) {
           const cause = failureCauseOf(error);
           core?.liveness.brokerOutages.set(outageKey, {
             name,

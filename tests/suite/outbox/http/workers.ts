@@ -203,6 +203,8 @@ export const workerProbeCases: Cases = {
     await assert.rejects(consume(outbox, {}, "billing", failingBroker("credentialsRejected")), /Cannot subscribe/);
     await consume(outbox, briefly(), "search");
     assert.deepEqual(await probes(outbox), rejected);
+    await assert.rejects(consume(outbox, {}, "billing", unreachableBroker), /Cannot subscribe/);
+    assert.deepEqual(await probes(outbox), rejected);
     const connecting: Subscription = {
       name: "slow",
       async run(...args) {
