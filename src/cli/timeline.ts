@@ -8,7 +8,7 @@ import { formatAge, pluralize } from "./output.ts";
 import { wrapLine } from "./table.ts";
 import { isInTaskQueue } from "../operations/inspect/queued_tasks.ts";
 import { shellWord } from "../util/command_line.ts";
-import { requote } from "./requote.ts";
+import { requote } from "../util/requote.ts";
 
 interface Entry {
   readonly at: Date;

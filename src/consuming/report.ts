@@ -5,7 +5,7 @@ import { logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
-import { owedCommand } from "../util/command_line.ts";
+import { harmlessInJson, owedCommand } from "../util/command_line.ts";
 
 const log = logger(["consuming"]);
 
@@ -88,9 +88,10 @@ export function reportUnprocessed(
 
 function hintFor({ name }: BoundConsumer, outcome: FailureSettlement["kind"], messageId: string): string {
   const id = ["--message-id", messageId] as const;
-  const show = `See the full error with "${owedCommand("show", id)}"`;
+  const show = `See the full error with "${harmlessInJson(owedCommand("show", id))}"`;
   if (outcome === "parked") return show;
-  return `${show}. After a fix, run "${owedCommand("messages replay", ["--consumer", name], id)}"`;
+  const replay = harmlessInJson(owedCommand("messages replay", ["--consumer", name], id));
+  return `${show}. After a fix, run "${replay}"`;
 }
 
 function count(consumer: BoundConsumer, outcome: ConsumeOutcome, topic: string): ConsumeOutcome {

@@ -65,24 +65,33 @@ function wordsOf(argument: CommandArgument): string[] {
 /** Needs no quotes. Punctuation at its end would pass for that of the sentence, and fish expands a leading `%`. */
 const PLAIN_WORD = /^(?!%)[\p{L}\p{N}_@%+:,./…-]+(?<![:,.])$/u;
 
+/** An apostrophe inside single quotes. */
+const APOSTROPHE = "'\\''";
+
 /** The characters that let a shell run, expand or redirect something. */
 const SHELL_SYNTAX = /[$`;&|<>(){}*?[!]/;
 
 /** Output escapes control characters, and a browser copies a no-break space as a plain one. */
 export const UNCOPYABLE: RegExp = new RegExp(`${CONTROL_CHARACTERS.source}|\u00a0`, "u");
 
-/** Quotes text as one word of a POSIX shell, unless it needs no quotes. */
+/** Quotes text as one word of a POSIX shell, unless it needs no quotes. Uncopyable characters need bash or zsh. */
 export function shellWord(text: string): string {
   if (PLAIN_WORD.test(text)) return text;
-  // A JSON log doubles the backslash of the usual '\'', which leaves the rest of the word outside the quotes.
-  const apostrophe = SHELL_SYNTAX.test(text) ? `$'${octalOf("'")}'` : "\\'";
   const quoted = Array.from(text, (character) => {
-    if (character === "'") return `'${apostrophe}'`;
+    if (character === "'") return APOSTROPHE;
     // In fish, a backslash is an escape inside single quotes too.
     if (character === "\\") return "'\\\\'";
     return UNCOPYABLE.test(character) ? `'$'${octalOf(character)}''` : character;
   });
   return `'${quoted.join("")}'`;
+}
+
+/**
+ * Rewrites a command with a stranger's value so that it runs nothing if it is copied from a line of JSON. JSON doubles
+ * the backslash of a quoted apostrophe, which leaves the rest of the word outside its quotes.
+ */
+export function harmlessInJson(command: string): string {
+  return SHELL_SYNTAX.test(command) ? command.replaceAll(APOSTROPHE, () => `'$'${octalOf("'")}''`) : command;
 }
 
 function octalOf(character: string): string {

@@ -79,7 +79,8 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     });
     if (cancelled === 0) await warnUnknownEvent(app, event);
     if (skipped.dead || skipped.orphaned) {
-      printNotice(`owed: to cancel dead or orphaned deliveries, use "${owedCommand("dismiss")}"`);
+      const dismiss = owedCommand("dismiss", ["--delivery-id", "-"], ["--reason", reason], "--yes");
+      printNotice(`owed: to cancel dead or orphaned deliveries, use "${dismiss}" with their ids as its input`);
     }
     const what = pluralize(cancelled, "delivery", "deliveries");
     await printChange(json, { cancelled, dryRun }, skipped, () => `${what} ${dryRun ? "would be " : ""}cancelled.`);

@@ -8,7 +8,7 @@ import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { reportOnEach } from "../each_outbox.ts";
 import { wrapLine } from "../table.ts";
-import { requote } from "../requote.ts";
+import { requote } from "../../util/requote.ts";
 
 /** Where the text of a finding begins. */
 const MARGIN = 14;

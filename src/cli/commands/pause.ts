@@ -31,7 +31,7 @@ import {
 } from "../options.ts";
 import { pluralize } from "../output.ts";
 import { requireKnown } from "../unknown.ts";
-import { requote } from "../requote.ts";
+import { requote } from "../../util/requote.ts";
 
 const time: ValueParser<"sync", Date> = {
   mode: "sync",

@@ -12,7 +12,7 @@ import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown } from "../unknown.ts";
 import { owedCommand } from "../../util/command_line.ts";
-import { requote } from "../requote.ts";
+import { requote } from "../../util/requote.ts";
 
 const parser = object({
   ...bulkOptions("owed failed"),

@@ -10,7 +10,7 @@ import { requireMigrated } from "../open_app.ts";
 import { formatAge } from "../output.ts";
 import { formatTable } from "../table.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
-import { requote } from "../requote.ts";
+import { requote } from "../../util/requote.ts";
 
 const parser = object({
   app: appArgument(),

@@ -17,7 +17,7 @@ import { appArgument, integerOption, jsonOption, nonEmpty, targetOption } from "
 import { ageOf, errorLineOf } from "../output.ts";
 import { formatTable, wrapLine } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
-import { requote } from "../requote.ts";
+import { requote } from "../../util/requote.ts";
 
 const DEFAULT_LIMIT = 20;
 

@@ -21,6 +21,7 @@ import {
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { isInTaskQueue } from "../../operations/inspect/queued_tasks.ts";
+import { requote } from "../../util/requote.ts";
 
 /** One delivery with its attempts. */
 export async function deliveryPage(context: PageContext): Promise<Page> {
@@ -112,7 +113,7 @@ function currentStep(context: PageContext, delivery: ShownDelivery): Html {
   if (status === "claimed") return step("info", ["Claimed ", claimedAt && time(context, claimedAt), worker]);
   if (completedAt === null) {
     return step(waiting?.reason === "paused" ? "held" : "info", [
-      `Waiting: ${waiting?.message ?? "queued"}`,
+      `Waiting: ${requote(waiting?.message ?? "queued")}`,
       waiting?.until && muted([" (", time(context, waiting.until), ")"]),
       waiting?.behind && [" · ", deliveryLink(waiting.behind, "Show it")],
     ]);

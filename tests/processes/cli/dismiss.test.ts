@@ -26,7 +26,10 @@ for (const [name, open] of Object.entries(places)) {
       const group = ["--fingerprint", fingerprint];
 
       const skipped = await host.relay(["cancel", "--delivery-id", example.deliveryId, ...reason, "--yes"]);
-      assert.match(skipped.stderr, /to cancel dead or orphaned deliveries, use ".*dismiss/);
+      assert.match(
+        skipped.stderr,
+        /to cancel dead or orphaned deliveries, use "owed dismiss .*--delivery-id - --reason 'not needed' --yes"/,
+      );
       assert.deepEqual(await result("cancel", "--key", "b", ...reason, "--yes"), { cancelled: 1, dryRun: false });
       assert.deepEqual(await result("dismiss", ...group, ...reason, "--dry-run"), { dismissed: 2, dryRun: true });
       for (

@@ -120,6 +120,8 @@ it("values and commands reach the command unchanged through a shell, and run not
 
   // The dashboard.
   const dashboard = createDashboard(outbox, { authorize: () => ({ actor: "ann" }) });
+  const delivery = await dashboard(new Request(`http://localhost/?page=delivery&id=${id}`));
+  assertPasted(copied(textOfHtml(await delivery.text()), `Waiting: target (${VALUE})`), [[target]]);
   for (const { name } of CASES) {
     const page = await dashboard(
       new Request(`http://localhost/?${new URLSearchParams({ page: "message", id: name })}`),
