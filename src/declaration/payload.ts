@@ -44,7 +44,7 @@ type Key = string | number;
 function check(value: unknown, walk: Walk, parent: Parent, key: Key): void {
   const { eventName, limits } = walk;
   // A value is written out once for each reference to it, so a few arrays that share their children can take years.
-  if (walk.minBytes > limits.maxBytes) throw sizeError(eventName, "too many", limits);
+  if (walk.minBytes > limits.maxBytes) throw sizeError(eventName, `at least ${walk.minBytes}`, limits);
   // Its first character, and the comma or bracket that follows it.
   walk.minBytes += parent === null ? 1 : 2;
   switch (typeof value) {
@@ -132,7 +132,7 @@ function checkString(text: string, walk: Walk, parent: Parent, key: Key): void {
   }
 }
 
-function sizeError(eventName: string, bytes: number | "too many", { maxBytes }: PayloadLimits): PayloadRefused {
+function sizeError(eventName: string, bytes: number | string, { maxBytes }: PayloadLimits): PayloadRefused {
   const reason = `takes ${bytes} bytes, expected at most ${maxBytes}: fire a fact, not a copy of the object`;
   return new PayloadRefused(eventName, "", reason);
 }

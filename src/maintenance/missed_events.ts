@@ -4,6 +4,8 @@ import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
+import { ALL_EVENTS } from "../storage/sql/event_log.ts";
+import { owedCommand } from "../util/command_line.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { errorType, logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
@@ -18,6 +20,13 @@ const PASS_LIMIT_MS = 1_000;
 /** Under a minute, so that passes which are scheduled every minute all search. */
 const PASS_INTERVAL_MS = 50_000;
 
+/** The range of event ids that a logged command covers, and the advice that came with it. */
+interface LoggedGap {
+  readonly above: string;
+  readonly below: string;
+  readonly advice: string;
+}
+
 const createWatch = (core: Core): MissedEventWatch => new MissedEventWatch(core);
 
 /** The watch that an outbox's relays and passes share. */
@@ -29,8 +38,8 @@ export function missedEventWatchOf(core: Core): MissedEventWatch {
 class MissedEventWatch {
   readonly #core: Core;
   readonly #searchInPass: UpkeepTask["run"];
-  /** Where each logged gap began, and what was advised, by its listing's name. */
-  #logged = new Map<string, { readonly above: string; readonly advice: string }>();
+  /** By the name of the gap's listing. */
+  #logged = new Map<string, LoggedGap>();
   #isUnfinished = false;
   /** In monotonic time. */
   #dueAt: number;
@@ -82,18 +91,26 @@ class MissedEventWatch {
     }
   }
 
-  /** A gap is logged again only if its logged command is wrong: the gap now starts earlier, or its risks differ. */
+  /**
+   * A gap is logged again only if its risks differ, or its start has left the logged range: earlier events were found,
+   * or the range was repaired and later ones remain. A gap that merely grows would otherwise be logged every minute.
+   */
   #logNewGaps({ gaps }: MissedEventSearch): void {
     const previous = this.#logged;
     this.#logged = new Map();
     for (const gap of gaps) {
       const { above, listing: { name, eventName: event } } = gap;
-      const { receiverKey: receiver, what, advice, command } = reportOf(gap, this.#core);
-      this.#logged.set(name, { above, advice });
+      const { receiverKey: receiver, what, advice, command, isPreview } = reportOf(gap, this.#core);
       const logged = previous.get(name);
-      if (logged !== undefined && logged.above <= above && logged.advice === advice) continue;
-      const properties = { receiver, event, what, advice, command };
-      bypassThrottle(() => log.warn("receiver {receiver} {what}. {advice} `{command}`", properties));
+      if (logged?.advice === advice && logged.above <= above && above < logged.below) {
+        this.#logged.set(name, logged);
+        continue;
+      }
+      this.#logged.set(name, { above, below: isPreview ? gap.below : ALL_EVENTS.below, advice });
+      const template = "receiver {receiver} {what}. {advice} `{command}`" +
+        (isPreview ? ". For the final range, run `{check}`" : "");
+      const properties = { receiver, event, what, advice, command, ...isPreview && { check: owedCommand("check") } };
+      bypassThrottle(() => log.warn(template, properties));
     }
   }
 }

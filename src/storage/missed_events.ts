@@ -7,8 +7,6 @@ export interface ExpectedEvents {
   readonly eventName: string;
   /** Only events that were recorded after this time. */
   readonly listedAt: Instant;
-  /** Whether its deliveries go to fan-out targets. */
-  readonly hasTargets: boolean;
 }
 
 /** A receiver that has a delivery for some event. */
@@ -35,9 +33,6 @@ export interface StorageMissedEvents {
   coverage(range: EventRange): Promise<Coverage[]>;
   /** Returns the ids of the expected events that have no delivery for the receiver, in ascending order. */
   find(range: EventRange, expected: ExpectedEvents): Promise<string[]>;
-  /**
-   * Returns the recipients of the expected events that lack their expected delivery. That includes the receiver itself
-   * if it got such an event before it gained or lost its targets.
-   */
+  /** Returns the receivers that have a delivery for any of the events that `find` returns. */
   otherRecipients(range: EventRange, expected: ExpectedEvents): Promise<Recipient[]>;
 }

@@ -15,6 +15,7 @@ import {
   type Profile,
   profileOf,
   ROUTE,
+  type RouteVariant,
   type StoredListing,
   type StoredRoute,
 } from "../shared/declarations.ts";
@@ -33,10 +34,10 @@ export const BACKFILLED = "backfilled";
 /** Why an event that has no delivery need not have been missed. */
 export type Doubt = "no targets" | "deleted successes" | "another application";
 
-/** A receiver that leaves no delivery behind, so that only a firing process's route shows that it ran. */
+/** A receiver whose deliveries may not show how it ran, so that only a firing process's route does. */
 export interface UntracedReceiver {
   readonly key: string;
-  readonly mode: "inline" | "on-commit" | "deletes successes";
+  readonly mode: RouteVariant["mode"] | "deletes successes";
   /** A process that had fired any later would have declared its route again. */
   readonly untilMs: number;
 }
@@ -45,8 +46,11 @@ export interface UntracedReceiver {
 export interface Listing extends ExpectedEvents {
   /** The name of its row. */
   readonly name: string;
+  readonly hasTargets: boolean;
+  readonly doubts: readonly Doubt[];
+  /** The first of them, which decides how the events are searched. */
   readonly doubt: Doubt | undefined;
-  /** Those of the processes that gave this receiver no delivery. */
+  /** From the processes that do not list this receiver in the same way. */
   readonly untraced: readonly UntracedReceiver[];
   /** Events up to this id are no longer reported. */
   readonly above: string;
@@ -82,25 +86,17 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
   const routes = recent.filter((record) => record.kind === ROUTE && ours.some((one) => one.app === record.app))
     .map((record): DatedRoute => ({ ...JSON.parse(record.definition), seenAtMs: seenAtMs(record) }));
 
-  function doubtOf({ receiverKey, eventName, hasTargets }: StoredListing): Doubt | undefined {
-    if (deleting.has(receiverKey) || !core.settings.keepSettled) return "deleted successes";
-    if (theirs.some(({ events }) => events.includes(eventName))) return "another application";
-    return hasTargets ? "no targets" : undefined;
-  }
-
-  function untracedOf({ receiverKey, eventName }: StoredListing): UntracedReceiver[] {
-    const lacking = routes.filter((route) =>
-      route.eventName === eventName && !route.receiverKeys.includes(receiverKey)
-    );
-    return lacking.flatMap(({ receiverKeys, immediate = [], seenAtMs }) => {
-      const durable = receiverKeys.filter((key) => deleting.has(key))
-        .map((key) => ({ key, mode: "deletes successes" as const }));
-      return [...immediate, ...durable].map((receiver) => ({ ...receiver, untilMs: seenAtMs + DECLARE_EVERY_MS }));
-    });
+  function doubtsOf({ receiverKey, eventName, hasTargets }: StoredListing): Doubt[] {
+    const doubts: Doubt[] = [];
+    if (deleting.has(receiverKey) || !core.settings.keepSettled) doubts.push("deleted successes");
+    if (theirs.some(({ events }) => events.includes(eventName))) doubts.push("another application");
+    if (hasTargets) doubts.push("no targets");
+    return doubts;
   }
 
   return storedListings(records, app).filter(({ stored }) => !stored.hasEnded).map(({ record, stored }) => {
-    const doubt = doubtOf(stored);
+    const doubts = doubtsOf(stored);
+    const [doubt] = doubts;
     const backfill = doubt && backfills.find(({ name }) => name === record.name);
     const unrepaired = backfill ? routes.filter((route) => route.seenAtMs > seenAtMs(backfill)) : routes;
     const suspectedUntilMs = doubt &&
@@ -111,12 +107,29 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
       eventName: stored.eventName,
       listedAt: record.lastSeen,
       hasTargets: stored.hasTargets,
+      doubts,
       doubt,
-      untraced: untracedOf(stored),
+      untraced: routes.flatMap((route) => untracedIn(route, stored, deleting)),
       above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
       below: suspectedUntilMs === undefined ? ALL_EVENTS.below : lowestIdAt(suspectedUntilMs),
     };
   });
+}
+
+/** The receivers in a route that may have done a listing's work without leaving a delivery that shows it. */
+function untracedIn(route: DatedRoute, listing: StoredListing, deleting: ReadonlySet<string>): UntracedReceiver[] {
+  const { eventName, receiverKeys, variants = [], seenAtMs } = route;
+  if (eventName !== listing.eventName) return [];
+  const untilMs = seenAtMs + DECLARE_EVERY_MS;
+  if (receiverKeys.includes(listing.receiverKey)) {
+    const hasLostTargets = !listing.hasTargets && variants.some(({ key }) => key === listing.receiverKey);
+    return hasLostTargets ? [{ key: listing.receiverKey, mode: "targets", untilMs }] : [];
+  }
+  const deleted = receiverKeys.filter((key) => deleting.has(key));
+  return [
+    ...variants.filter(({ mode }) => mode !== "targets").map((variant) => ({ ...variant, untilMs })),
+    ...deleted.map((key): UntracedReceiver => ({ key, mode: "deletes successes", untilMs })),
+  ];
 }
 
 /**

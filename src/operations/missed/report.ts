@@ -20,6 +20,8 @@ export interface GapReport {
   /** Leads up to the command. */
   readonly advice: string;
   readonly command: string;
+  /** Whether the command is a dry run, whose range ends at the last event found so far. */
+  readonly isPreview: boolean;
 }
 
 /** Says what was missed. The command repairs it if no record shows a risk in that, and is otherwise a preview. */
@@ -34,10 +36,10 @@ export function reportOf(gap: Gap, { registry }: Core): GapReport {
     return {
       receiverKey,
       what: `missed ${events}, because a firing process did not list it`,
-      // Nothing records the work that an application does outside its receivers.
-      advice: `${firstStep}. Did they do its work another way, such as inline or in their own code? If not, run`,
+      advice: `${firstStep}. ${questionOf(gap)} If not, run`,
       // The range stays open, so that a command that was logged during a deploy also repairs the rest of it.
       command: owedCommand("backfill", ...args),
+      isPreview: false,
     };
   }
   args.push(["--until", timeOfId(below).toISOString()]);
@@ -48,7 +50,15 @@ export function reportOf(gap: Gap, { registry }: Core): GapReport {
     advice: `${risks.join(". ")}. ${firstStep}. Remove --dry-run only if a backfill is safe. ` +
       "To preview one for the events found so far, run",
     command: owedCommand("backfill", ...args, "--dry-run"),
+    isPreview: true,
   };
+}
+
+/** Asks what no record shows: the application's own code, release 0.7.0's modes, and what `targets` now returns. */
+function questionOf({ recipients = [] }: Gap): string {
+  const fanOuts = recipients.filter(({ hasTargets }) => hasTargets).map(({ key }) => `"${key}"`).sort();
+  const examples = fanOuts.length > 0 ? ` (such as ${fanOuts.join(" or ")})` : "";
+  return `Did they do its work another way: under another key${examples} or mode, or in their own code?`;
 }
 
 /** Runs the search for `check`, without saving it. */

@@ -3,13 +3,21 @@ import type { Registry } from "../../declaration/registry.ts";
 import { INTAKE_KEY } from "../../storage/intake.ts";
 import type { Recipient } from "../../storage/missed_events.ts";
 import { timeOfId } from "../../util/uuid.ts";
-import type { Listing, UntracedReceiver } from "./listings.ts";
+import type { Doubt, Listing, UntracedReceiver } from "./listings.ts";
 import type { Gap } from "./search.ts";
 
-const HOW_IT_RAN: Record<UntracedReceiver["mode"], string> = {
-  "inline": "inline",
-  "on-commit": "on commit",
-  "deletes successes": "with keepSettled: false",
+const HOW_IT_WAS_LISTED: Record<UntracedReceiver["mode"], string> = {
+  "inline": "as inline",
+  "on-commit": "as on-commit",
+  "targets": "with targets",
+  "deletes successes": "without keeping its successes",
+};
+
+const RISKS_OF_DOUBTS: Record<Doubt, string> = {
+  "deleted successes": "With keepSettled: false, a backfill repeats any that were delivered",
+  "another application": "Another application fires this event too, and a backfill includes its events",
+  "no targets": "The events may have had no targets, and a backfill sends every event in its range to the targets " +
+    "that it has now, even those that subscribed later",
 };
 
 const MAY_BE_SAME_WORK = "if it did the same work, a backfill repeats it";
@@ -23,47 +31,37 @@ export function risksOf({ listing, above, recipients }: Gap, registry: Registry)
     .filter(({ key, untilMs }) => untilMs > startMs && !recipients?.some((recipient) => recipient.key === key))
     .map((receiver) => riskOfUntraced(receiver, listing, registry));
   const ofOthers = new Set([...traced, ...untraced].filter((risk) => risk !== undefined));
-  return [...[...ofOthers].sort(), ...risksOfListing(listing)];
+  return [...[...ofOthers].sort(), ...listing.doubts.map((doubt) => RISKS_OF_DOUBTS[doubt])];
 }
 
 function riskOfRecipient({ key, hasTargets }: Recipient, listing: Listing, registry: Registry): string | undefined {
   if (key === INTAKE_KEY) return undefined;
-  if (key === listing.receiverKey) {
-    return `It got other events in this range ${hasTargets ? "with" : "without"} targets, and a backfill repeats those`;
-  }
-  // Two receivers with targets look the same whether one replaces the other or not.
   const change = retirementOf(key, listing, registry, hasTargets && !listing.hasTargets);
-  return change && `"${key}" got these events, and ${change}: ${MAY_BE_SAME_WORK}`;
+  return change && `"${key}" got some or all of these events, and ${change}: ${MAY_BE_SAME_WORK}`;
 }
 
 function riskOfUntraced({ key, mode }: UntracedReceiver, listing: Listing, registry: Registry): string | undefined {
-  if (key === listing.receiverKey) return `A firing process ran it ${HOW_IT_RAN[mode]}, and a backfill repeats that`;
+  const listed = `A firing process listed "${key}" ${HOW_IT_WAS_LISTED[mode]}`;
+  if (key === listing.receiverKey) return `${listed}, and a backfill repeats what it did then`;
   const change = retirementOf(key, listing, registry, false);
-  return change && `A firing process ran "${key}" ${HOW_IT_RAN[mode]}, which ${change}: ${MAY_BE_SAME_WORK}`;
+  return change && `${listed}, and that key ${change}: ${MAY_BE_SAME_WORK}`;
 }
 
 /**
- * Says why the listing's receiver may have replaced another. Returns undefined if this process gives the event to both,
- * so that they do different work.
+ * Says why the listing's receiver may have replaced another. Returns undefined if this process seems to give the event
+ * to both, so that they do different work.
  *
- * @param hadTargets whether the other's `targets` are known not to be the `() => []` that retires a key
+ * @param isUnrelatedFanOut whether the other had targets before, and the listing's receiver has none. That is seldom a
+ * rename, and no record shows whether its targets are now `() => []`, so the report only asks about it.
  */
 function retirementOf(
   key: string,
   { eventName }: Listing,
   registry: Registry,
-  hadTargets: boolean,
+  isUnrelatedFanOut: boolean,
 ): string | undefined {
   const receiver = registry.receiversOf(eventName).find((one) => one.key === key);
   if (receiver === undefined) return "is not listed for this event here";
-  return receiver.policy.targets === undefined || hadTargets ? undefined : "has targets here, as a retired key does";
-}
-
-function risksOfListing({ doubt, hasTargets }: Listing): string[] {
-  return [
-    doubt === "deleted successes" && "With keepSettled: false, a backfill repeats any that were delivered",
-    doubt === "another application" && "Another application fires this event too, and a backfill includes its events",
-    hasTargets && "The events may have had no targets, and a backfill sends every event in its range to the targets " +
-      "that it has now, even those that subscribed later",
-  ].filter((risk) => risk !== false);
+  if (receiver.policy.targets === undefined || isUnrelatedFanOut) return undefined;
+  return "has targets here, as a retired key does";
 }

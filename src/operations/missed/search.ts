@@ -158,16 +158,9 @@ export class MissedEventSearch {
 
   async #extendGap(listing: Listing, window: EventRange): Promise<void> {
     const range = { ...window, above: higher(window.above, listing.above), below: lower(window.below, listing.below) };
-    if (range.above >= range.below) return;
-    const ids = await this.#core.storage.missedEvents.find(range, listing);
+    const ids = range.above < range.below ? await this.#core.storage.missedEvents.find(range, listing) : [];
+    if (ids.length === 0) return;
     const known = this.#gaps.get(listing);
-    if (ids.length === 0) {
-      // A command with an open range would reach these events too.
-      if (known) {
-        this.#gaps.set(listing, { ...known, recipients: await this.#addRecipients(known.recipients, range, listing) });
-      }
-      return;
-    }
     this.#gaps.set(listing, {
       above: lower(boundBefore(ids[0]!), known?.above ?? ALL_EVENTS.below),
       below: higher(boundAfter(ids.at(-1)!), known?.below ?? ALL_EVENTS.above),

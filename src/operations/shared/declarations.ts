@@ -50,8 +50,17 @@ export interface StoredRoute {
   readonly eventName: string;
   /** The durable receivers. */
   readonly receiverKeys: readonly string[];
-  /** The others. Omitted if there are none, and always by release 0.7.0. */
-  readonly immediate?: readonly { readonly key: string; readonly mode: "inline" | "on-commit" }[] | undefined;
+  /**
+   * The receivers that do not simply get one delivery for each event, and why. Omitted if there are none, and always by
+   * release 0.7.0.
+   */
+  readonly variants?: readonly RouteVariant[] | undefined;
+}
+
+/** A receiver that runs without a delivery, or whose `targets` decide its deliveries. */
+export interface RouteVariant {
+  readonly key: string;
+  readonly mode: "inline" | "on-commit" | "targets";
 }
 
 /** The parts of an outbox that its declarations are made from. */
@@ -163,8 +172,11 @@ function routesOf({ registry }: Declarant): Declaration[] {
   return [...registry.events.keys()].map((eventName) => {
     const receivers = registry.receiversOf(eventName).toSorted((a, b) => a.key < b.key ? -1 : 1);
     const receiverKeys = receivers.filter(({ policy }) => policy.mode === "durable").map(({ key }) => key);
-    const immediate = receivers.flatMap(({ key, policy: { mode } }) => mode === "durable" ? [] : [{ key, mode }]);
-    const route: StoredRoute = { eventName, receiverKeys, immediate: immediate.length > 0 ? immediate : undefined };
+    const variants = receivers.flatMap(({ key, policy: { mode, targets } }): RouteVariant[] => {
+      if (mode !== "durable") return [{ key, mode }];
+      return targets === undefined ? [] : [{ key, mode: "targets" }];
+    });
+    const route: StoredRoute = { eventName, receiverKeys, variants: variants.length > 0 ? variants : undefined };
     const definition = JSON.stringify(route);
     return { kind: ROUTE, name: createHash("sha256").update(definition).digest("hex"), definition };
   });

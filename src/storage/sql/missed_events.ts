@@ -1,5 +1,5 @@
 import type { EventRange } from "../event_log.ts";
-import type { StorageMissedEvents } from "../missed_events.ts";
+import type { ExpectedEvents, StorageMissedEvents } from "../missed_events.ts";
 import { flag, integer, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
@@ -17,6 +17,14 @@ export function missedEventsOn(runner: Runner): StorageMissedEvents {
       from ${db.events(range)}
         and event.suppressed_reason is null
         and coalesce(event.retention_seconds, 0) >= 0
+    )`;
+
+  const missed = (range: EventRange, { receiverKey, eventName, listedAt }: ExpectedEvents): Sql =>
+    sql`(
+      select fired.id
+      from ${deliverable(range)} fired
+        ${db.leftJoinDeliveries("fired")} and delivery.receiver_key = ${receiverKey}
+      where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null
     )`;
 
   return {
@@ -43,35 +51,23 @@ export function missedEventsOn(runner: Runner): StorageMissedEvents {
         },
       }),
 
-    async find(range, { receiverKey, eventName, listedAt }) {
+    async find(range, expected) {
       const events = await reader.manyRows({
-        sql: (columns) =>
-          sql`
-            select ${columns}
-            from ${deliverable(range)} fired
-              ${db.leftJoinDeliveries("fired")} and delivery.receiver_key = ${receiverKey}
-            where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null`,
-        columns: { id: text("fired.id") },
+        sql: (columns) => sql`select ${columns} from ${missed(range, expected)} missed`,
+        columns: { id: text("missed.id") },
       });
       return events.map(({ id }) => id).sort();
     },
 
-    otherRecipients: (range, { receiverKey, eventName, listedAt, hasTargets }) =>
+    otherRecipients: (range, expected) =>
       reader.rows({
         sql: (columns) =>
           sql`
             select ${columns}
             from (
               select distinct delivery.receiver_key, delivery.target <> '' as has_targets
-              from (
-                select fired.id
-                from ${deliverable(range)} fired
-                  ${db.leftJoinDeliveries("fired")}
-                    and delivery.receiver_key = ${receiverKey}
-                    and ${hasTargets ? sql`delivery.target <> ''` : sql`delivery.target = ''`}
-                where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null
-              ) lacking
-                ${db.leftJoinDeliveries("lacking")}
+              from ${missed(range, expected)} missed
+                ${db.leftJoinDeliveries("missed")}
               where delivery.receiver_key is not null
             ) recipient`,
         columns: { key: text("recipient.receiver_key"), hasTargets: flag("recipient.has_targets") },

@@ -174,14 +174,17 @@ describe("a payload", () => {
         },
       };
       for (let level = 0; level < 50; level++) payload = share(payload);
-      assert.match(refusal(payload).message, /the payload takes too many bytes, expected at most 1048576: fire a fact/);
+      assert.match(
+        refusal(payload).message,
+        /the payload takes at least \d+ bytes, expected at most 1048576: fire a fact/,
+      );
     });
   }
 
   it("is refused during the walk if a long string or key is repeated", () => {
     const long = "a".repeat(10_000);
     for (const value of [long, { [long]: 1 }]) {
-      assert.match(refusal(Array(200).fill(value)).message, /takes too many bytes/);
+      assert.match(refusal(Array(200).fill(value)).message, /takes at least \d+ bytes/);
     }
   });
 

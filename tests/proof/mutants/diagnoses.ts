@@ -23,8 +23,8 @@ export const diagnosisMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sql/missed_events.ts", TEST, [
     [
       "a receiver has not missed the events from before it was listed",
-      " and fired.recorded_at > ${listedAt} and delivery.receiver_key is null`",
-      " and delivery.receiver_key is null`",
+      " and fired.recorded_at > ${listedAt}",
+      "",
       "a new receiver missed",
     ],
   ]),

@@ -40,7 +40,7 @@ function sendsOnce({ before, after, options, reason }: Deploy): Case {
       await follow(worker, text);
       await shop.pass(worker, { seconds: 1 });
       assert.deepEqual(emails.toSorted(), [1, 2, 3]);
-      assert.match(text, reason ? / may have missed 3 .* --until \S+.* --dry-run`$/ : /\? If not, run `owed backfill /);
+      assert.match(text, reason ? / may have missed 3 .* --until \S+.* --dry-run`/ : /\? If not, run `owed backfill /);
       assert.match(text, reason ?? /^receiver \S+ missed 3 /);
       assert.doesNotMatch(text, /"stock"/);
     }
@@ -63,63 +63,84 @@ export const missedAdviceCases: Cases = {
   "a rename that retires the old key repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [mailer("old", RETIRED), mailer("new")],
-    reason: /"old" got these events, and has targets here/,
+    reason: /"old" got some or all of these events, and has targets here/,
   }),
 
   "a rename that drops the old key repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [mailer("new")],
-    reason: /"old" got these events, and is not listed for this event here/,
+    reason: /"old" got some or all of these events, and is not listed for this event here/,
   }),
 
   "the rollback of a rename repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", RETIRED), mailer("new")],
     after: (mailer) => [mailer("old")],
-    reason: /"new" got these events, and is not listed for this event here/,
+    reason: /"new" got some or all of these events, and is not listed for this event here/,
   }),
 
   "the rename of a receiver with targets repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", ONE_TARGET)],
     after: (mailer) => [mailer("old", RETIRED), mailer("new", ONE_TARGET)],
-    reason: /"old" got these events.* even those that subscribed later/,
+    reason: /"old" got some or all of these events.* even those that subscribed later/,
   }),
 
   "a rename with keepSettled: false repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [mailer("old", RETIRED), mailer("new")],
     options: FORGETFUL,
-    reason: /ran "old" with keepSettled: false.* With keepSettled: false, a backfill repeats/,
+    reason: /listed "old" without keeping its successes.* With keepSettled: false, a backfill repeats/,
   }),
 
   "an event that moves to another receiver is not repeated": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [receiver(Viewed, "old", nothing), mailer("new")],
-    reason: /"old" got these events, and is not listed for this event here/,
+    reason: /"old" got some or all of these events, and is not listed for this event here/,
   }),
 
   "a change from on-commit to durable repeats nothing": sendsOnce({
     before: (mailer) => [mailer("mail", { mode: "on-commit" })],
     after: (mailer) => [mailer("mail")],
-    reason: /A firing process ran it on commit/,
+    reason: /A firing process listed "mail" as on-commit/,
   }),
 
   "a change from inline to durable under a new key repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", { mode: "inline" })],
     after: (mailer) => [mailer("new")],
-    reason: /A firing process ran "old" inline, which is not listed/,
+    reason: /A firing process listed "old" as inline, and that key is not listed/,
   }),
 
-  "a receiver that loses its targets does not repeat what they got": inShop(async (shop) => {
+  "a receiver that loses its targets does not repeat what they get": inShop(async (shop) => {
     const emails: number[] = [];
     const send = (order: number): void => void emails.push(order);
     const old = shop.process([receiver(Placed, "mail", send, { targets: (order) => order === 1 ? [] : ["a"] })]);
     const worker = await shop.worker([receiver(Placed, "mail", send)]);
-    await shop.fire(old, ORDERS);
+    await shop.fire(old, 1);
     await shop.pass(worker);
-    assert.match(shop.warnings[0]!, /It got other events in this range with targets/);
+    await shop.fire(old, ORDERS);
+    assert.match(shop.warnings[0]!, /A firing process listed "mail" with targets/);
     await follow(worker, shop.warnings[0]!);
     await shop.pass(worker);
     assert.deepEqual(emails.toSorted(), [2, 3]);
+  }),
+
+  "the question names a receiver with targets that got the events": inShop(async (shop) => {
+    const worker = await shop.worker([receiver(Placed, "old", nothing, RETIRED), receiver(Placed, "new", nothing)]);
+    await shop.fire(shop.process([receiver(Placed, "old", nothing, ONE_TARGET)]), 1);
+    assert.match((await findings(worker))[0]!.hint, /under another key \(such as "old"\).*\? If not, run `owed/);
+  }),
+
+  "what remains after the backfill of a logged range is logged too": inShop(async (shop) => {
+    const worker = await shop.worker([stock, receiver(Placed, "hooks", nothing, ONE_TARGET)]);
+    const old = shop.process([stock]);
+    for (const count of [2, 4]) {
+      await shop.fire(old, count);
+      await shop.pass(worker);
+    }
+    assert.equal(shop.warnings.length, 1);
+    assert.match(shop.warnings[0]!, /For the final range, run `owed check /);
+    assert.equal(await followWithoutDryRun(worker, shop.warnings[0]!), 2);
+    await shop.pass(worker);
+    assert.equal(await followWithoutDryRun(worker, shop.warnings[1]!), 4);
   }),
 
   "a later subscriber gets nothing from the preview, and only the gap from its range": inShop(async (shop) => {
