@@ -41,7 +41,7 @@ export interface ResetOutboxOptions {
  *
  * declare const outbox: Outbox;
  * const { address } = outbox.storage;
- * if (!/_test(\.db)?$/.test(address)) throw new Error(`Use a database whose name ends in _test, not ${address}`);
+ * if (!/_test(\.\w+)?$/.test(address)) throw new Error(`Use a database whose name ends in _test, not ${address}`);
  *
  * beforeEach(() => resetOutbox(outbox));
  * ```

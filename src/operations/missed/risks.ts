@@ -20,7 +20,7 @@ const RISKS_OF_DOUBTS: Record<Doubt, string> = {
     "that it has now, even those that subscribed later",
 };
 
-const MAY_BE_SAME_WORK = "if it did the same work, a backfill repeats it";
+const MAY_BE_SAME_WORK = "if its work is the same, a backfill repeats it";
 
 /** Returns a sentence for each risk, without its full stop. If there is none, no record shows a repeat. */
 export function risksOf({ listing, above, recipients }: Gap, registry: Registry): string[] {
@@ -37,7 +37,7 @@ export function risksOf({ listing, above, recipients }: Gap, registry: Registry)
 function riskOfRecipient({ key, hasTargets }: Recipient, listing: Listing, registry: Registry): string | undefined {
   if (key === INTAKE_KEY) return undefined;
   const change = retirementOf(key, listing, registry, hasTargets && !listing.hasTargets);
-  return change && `"${key}" got some or all of these events, and ${change}: ${MAY_BE_SAME_WORK}`;
+  return change && `"${key}" has deliveries for some or all of these events, and ${change}: ${MAY_BE_SAME_WORK}`;
 }
 
 function riskOfUntraced({ key, mode }: UntracedReceiver, listing: Listing, registry: Registry): string | undefined {
@@ -63,5 +63,5 @@ function retirementOf(
   const receiver = registry.receiversOf(eventName).find((one) => one.key === key);
   if (receiver === undefined) return "is not listed for this event here";
   if (receiver.policy.targets === undefined || isUnrelatedFanOut) return undefined;
-  return "has targets here, as a retired key does";
+  return "may now be retired with targets: () => []";
 }

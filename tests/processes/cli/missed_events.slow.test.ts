@@ -17,8 +17,8 @@ const MODULE = shellWord(app("releases"));
 for (
   const [before, after, says, emails] of [
     ["without mail", "with mail", /^receiver "mail" missed 2 /, "1\n2\n"],
-    ["with mail", "renamed", /^receiver "receipt" may have missed 2 .* "mail" got some or all/, "1\n2\n"],
-    ["renamed", "with mail", /^receiver "mail" may have missed 2 .* "receipt" got some or all/, "1\n2\n"],
+    ["with mail", "renamed", /^receiver "receipt" may have missed 2 .* "mail" has deliveries/, "1\n2\n"],
+    ["renamed", "with mail", /^receiver "mail" may have missed 2 .* "receipt" has deliveries/, "1\n2\n"],
     ["on commit", "with mail", /^receiver "mail" may have missed 2 .* "mail" as on-commit/, "1\n2\n"],
     ["without mail", "with targets", /^receiver "mail" may have missed 2 .* subscribed later/, ""],
   ] as const

@@ -63,25 +63,31 @@ export const missedAdviceCases: Cases = {
   "a rename that retires the old key repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [mailer("old", RETIRED), mailer("new")],
-    reason: /"old" got some or all of these events, and has targets here/,
+    reason: /"old" has deliveries for some or all of these events, and may now be retired/,
   }),
 
   "a rename that drops the old key repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [mailer("new")],
-    reason: /"old" got some or all of these events, and is not listed for this event here/,
+    reason: /"old" has deliveries for some or all of these events, and is not listed for this event here/,
   }),
 
   "the rollback of a rename repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", RETIRED), mailer("new")],
     after: (mailer) => [mailer("old")],
-    reason: /"new" got some or all of these events, and is not listed for this event here/,
+    reason: /"new" has deliveries for some or all of these events, and is not listed for this event here/,
+  }),
+
+  "a rollback that retires the new key repeats nothing": sendsOnce({
+    before: (mailer) => [mailer("old", RETIRED), mailer("new")],
+    after: (mailer) => [mailer("old"), mailer("new", RETIRED)],
+    reason: /"new" has deliveries for some or all of these events, and may now be retired/,
   }),
 
   "the rename of a receiver with targets repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", ONE_TARGET)],
     after: (mailer) => [mailer("old", RETIRED), mailer("new", ONE_TARGET)],
-    reason: /"old" got some or all of these events.* even those that subscribed later/,
+    reason: /"old" has deliveries for some or all of these events.* even those that subscribed later/,
   }),
 
   "a rename with keepSettled: false repeats nothing": sendsOnce({
@@ -94,7 +100,7 @@ export const missedAdviceCases: Cases = {
   "an event that moves to another receiver is not repeated": sendsOnce({
     before: (mailer) => [mailer("old")],
     after: (mailer) => [receiver(Viewed, "old", nothing), mailer("new")],
-    reason: /"old" got some or all of these events, and is not listed for this event here/,
+    reason: /"old" has deliveries for some or all of these events, and is not listed for this event here/,
   }),
 
   "a change from on-commit to durable repeats nothing": sendsOnce({
