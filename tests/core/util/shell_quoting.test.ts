@@ -11,6 +11,12 @@ it("plain sh reads back a quoted word that has no control character", () => {
 });
 
 it("a sentence gets a shell's quotes for its names, and not for quotations in a reason", () => {
-  const rest = ` is paused until resumed: they said "don't retry!" and "stop". Costs $5 per "call" now`;
+  const rest =
+    ` is paused until resumed: they said "don't retry!" and "stop". The event "Black Friday!" costs $5 per "call" now`;
   assert.equal(requote(`target "a$b" of receiver "c!"${rest}`), `target 'a$b' of receiver 'c!'${rest}`);
+  assert.equal(requote(`lane "a"${rest}; target "$b" is paused`), `lane "a"${rest}; target '$b' is paused`);
+  assert.equal(
+    requote('2 deliveries are dead, for "a$b" (1), "c" (1)'),
+    `2 deliveries are dead, for 'a$b' (1), "c" (1)`,
+  );
 });
