@@ -4,7 +4,6 @@ import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
-import { ALL_EVENTS } from "../storage/sql/event_log.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -20,10 +19,12 @@ const PASS_LIMIT_MS = 1_000;
 /** Under a minute, so that passes which are scheduled every minute all search. */
 const PASS_INTERVAL_MS = 50_000;
 
-/** The range of event ids that a logged command covers, and the advice that came with it. */
+/** A gap as the last search saw it. */
 interface LoggedGap {
+  /** The event id at which it began. */
   readonly above: string;
-  readonly below: string;
+  /** The event id up to which a backfill had been recorded. */
+  readonly backfilledTo: string;
   readonly advice: string;
 }
 
@@ -92,21 +93,18 @@ class MissedEventWatch {
   }
 
   /**
-   * A gap is logged again only if its risks differ, or its start has left the logged range: earlier events were found,
-   * or the range was repaired and later ones remain. A gap that merely grows would otherwise be logged every minute.
+   * A gap is logged again only if it now starts earlier, its risks differ, or events remain after a backfill of a
+   * preview's range. One that merely grows would otherwise be logged every minute.
    */
   #logNewGaps({ gaps }: MissedEventSearch): void {
     const previous = this.#logged;
     this.#logged = new Map();
     for (const gap of gaps) {
-      const { above, listing: { name, eventName: event } } = gap;
+      const { above, listing: { name, eventName: event, above: backfilledTo } } = gap;
       const { receiverKey: receiver, what, advice, command, isPreview } = reportOf(gap, this.#core);
+      this.#logged.set(name, { above, backfilledTo, advice });
       const logged = previous.get(name);
-      if (logged?.advice === advice && logged.above <= above && above < logged.below) {
-        this.#logged.set(name, logged);
-        continue;
-      }
-      this.#logged.set(name, { above, below: isPreview ? gap.below : ALL_EVENTS.below, advice });
+      if (logged?.advice === advice && logged.above <= above && logged.backfilledTo >= backfilledTo) continue;
       const template = "receiver {receiver} {what}. {advice} `{command}`" +
         (isPreview ? ". For the final range, run `{check}`" : "");
       const properties = { receiver, event, what, advice, command, ...isPreview && { check: owedCommand("check") } };

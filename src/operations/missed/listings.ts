@@ -15,7 +15,6 @@ import {
   type Profile,
   profileOf,
   ROUTE,
-  type RouteVariant,
   type StoredListing,
   type StoredRoute,
 } from "../shared/declarations.ts";
@@ -34,14 +33,6 @@ export const BACKFILLED = "backfilled";
 /** Why an event that has no delivery need not have been missed. */
 export type Doubt = "no targets" | "deleted successes" | "another application";
 
-/** A receiver whose deliveries may not show how it ran, so that only a firing process's route does. */
-export interface UntracedReceiver {
-  readonly key: string;
-  readonly mode: RouteVariant["mode"] | "deletes successes";
-  /** A process that had fired any later would have declared its route again. */
-  readonly untilMs: number;
-}
-
 /** A listing, and which of its events to search. */
 export interface Listing extends ExpectedEvents {
   /** The name of its row. */
@@ -50,8 +41,10 @@ export interface Listing extends ExpectedEvents {
   readonly doubts: readonly Doubt[];
   /** The first of them, which decides how the events are searched. */
   readonly doubt: Doubt | undefined;
-  /** From the processes that do not list this receiver in the same way. */
-  readonly untraced: readonly UntracedReceiver[];
+  /** The routes of its event. */
+  readonly routes: readonly DatedRoute[];
+  /** The keys of all receivers whose successes may have been deleted. */
+  readonly deleting: ReadonlySet<string>;
   /** Events up to this id are no longer reported. */
   readonly above: string;
   /** Events from this id on are not suspected. */
@@ -63,7 +56,8 @@ interface DatedProfile extends Profile {
   readonly seenAtMs: number;
 }
 
-interface DatedRoute extends StoredRoute {
+/** A route, and when a process last declared it. */
+export interface DatedRoute extends StoredRoute {
   readonly seenAtMs: number;
 }
 
@@ -109,27 +103,12 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
       hasTargets: stored.hasTargets,
       doubts,
       doubt,
-      untraced: routes.flatMap((route) => untracedIn(route, stored, deleting)),
+      routes: routes.filter(({ eventName }) => eventName === stored.eventName),
+      deleting,
       above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
       below: suspectedUntilMs === undefined ? ALL_EVENTS.below : lowestIdAt(suspectedUntilMs),
     };
   });
-}
-
-/** The receivers in a route that may have done a listing's work without leaving a delivery that shows it. */
-function untracedIn(route: DatedRoute, listing: StoredListing, deleting: ReadonlySet<string>): UntracedReceiver[] {
-  const { eventName, receiverKeys, variants = [], seenAtMs } = route;
-  if (eventName !== listing.eventName) return [];
-  const untilMs = seenAtMs + DECLARE_EVERY_MS;
-  if (receiverKeys.includes(listing.receiverKey)) {
-    const hasLostTargets = !listing.hasTargets && variants.some(({ key }) => key === listing.receiverKey);
-    return hasLostTargets ? [{ key: listing.receiverKey, mode: "targets", untilMs }] : [];
-  }
-  const deleted = receiverKeys.filter((key) => deleting.has(key));
-  return [
-    ...variants.filter(({ mode }) => mode !== "targets").map((variant) => ({ ...variant, untilMs })),
-    ...deleted.map((key): UntracedReceiver => ({ key, mode: "deletes successes", untilMs })),
-  ];
 }
 
 /**

@@ -3,8 +3,15 @@ import type { Registry } from "../../declaration/registry.ts";
 import { INTAKE_KEY } from "../../storage/intake.ts";
 import type { Recipient } from "../../storage/missed_events.ts";
 import { timeOfId } from "../../util/uuid.ts";
-import type { Doubt, Listing, UntracedReceiver } from "./listings.ts";
+import { DECLARE_EVERY_MS, type RouteVariant } from "../shared/declarations.ts";
+import type { DatedRoute, Doubt, Listing } from "./listings.ts";
 import type { Gap } from "./search.ts";
+
+/** A receiver whose deliveries may not show how it ran, so that only a firing process's route does. */
+interface UntracedReceiver {
+  readonly key: string;
+  readonly mode: RouteVariant["mode"] | "deletes successes";
+}
 
 const HOW_IT_WAS_LISTED: Record<UntracedReceiver["mode"], string> = {
   "inline": "as inline",
@@ -20,48 +27,71 @@ const RISKS_OF_DOUBTS: Record<Doubt, string> = {
     "that it has now, even those that subscribed later",
 };
 
+const UNREAD = "Another receiver may have got these events; their deliveries could not be read";
+/** Release 0.7.0 does not record which receivers have targets. */
+const UNEXPLAINED = "Every firing process on record lists it, so it may have had targets, and a backfill repeats " +
+  "the events that went to those";
 const MAY_BE_SAME_WORK = "if its work is the same, a backfill repeats it";
 
 /** Returns a sentence for each risk, without its full stop. If there is none, no record shows a repeat. */
 export function risksOf({ listing, above, recipients }: Gap, registry: Registry): string[] {
-  const startMs = timeOfId(above).getTime();
-  const traced = recipients?.map((recipient) => riskOfRecipient(recipient, listing, registry)) ??
-    ["Another receiver may have got these events; their deliveries could not be read"];
-  const untraced = listing.untraced
-    .filter(({ key, untilMs }) => untilMs > startMs && !recipients?.some((recipient) => recipient.key === key))
-    .map((receiver) => riskOfUntraced(receiver, listing, registry));
-  const ofOthers = new Set([...traced, ...untraced].filter((risk) => risk !== undefined));
-  return [...[...ofOthers].sort(), ...listing.doubts.map((doubt) => RISKS_OF_DOUBTS[doubt])];
+  // A process that had fired any later would have declared its route again.
+  const routes = listing.routes.filter(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS > timeOfId(above).getTime());
+  const traced = recipients?.filter(({ key }) => key !== INTAKE_KEY) ?? [];
+  const untraced = routes.flatMap((route) => untracedIn(route, listing))
+    .filter(({ key }) => !traced.some((recipient) => recipient.key === key));
+  const isListedFanOut = ({ key, hasTargets }: Recipient): boolean =>
+    hasTargets && registry.receiversOf(listing.eventName).some((receiver) => receiver.key === key);
+  const ofRecipients = (some: Recipient[]): string[] => some.flatMap((one) => riskOfRecipient(one, listing, registry));
+
+  const risks = [
+    ...recipients === undefined ? [UNREAD] : [],
+    ...ofRecipients(traced.filter((recipient) => !isListedFanOut(recipient))).sort(),
+    ...untraced.flatMap((receiver) => riskOfUntraced(receiver, listing, registry)).sort(),
+  ];
+  if (risks.length === 0 && listing.doubts.length === 0) {
+    const isUnexplained = routes.length > 0 &&
+      routes.every((route) => route.receiverKeys.includes(listing.receiverKey));
+    if (!isUnexplained) return [];
+    risks.push(UNEXPLAINED);
+  }
+  // No record shows whether a fan-out's targets are now `() => []`. Most are not, so one alone causes no preview, and
+  // the report asks about it instead.
+  risks.push(...ofRecipients(traced.filter(isListedFanOut)).sort());
+  return [...new Set(risks), ...listing.doubts.map((doubt) => RISKS_OF_DOUBTS[doubt])];
 }
 
-function riskOfRecipient({ key, hasTargets }: Recipient, listing: Listing, registry: Registry): string | undefined {
-  if (key === INTAKE_KEY) return undefined;
-  const change = retirementOf(key, listing, registry, hasTargets && !listing.hasTargets);
-  return change && `"${key}" has deliveries for some or all of these events, and ${change}: ${MAY_BE_SAME_WORK}`;
+/** The receivers in a route that may have done a listing's work without leaving a delivery that shows it. */
+function untracedIn({ receiverKeys, variants = [] }: DatedRoute, listing: Listing): UntracedReceiver[] {
+  if (receiverKeys.includes(listing.receiverKey)) {
+    // The only variant of a durable receiver is "targets".
+    return listing.hasTargets ? [] : variants.filter(({ key }) => key === listing.receiverKey);
+  }
+  const deleted = receiverKeys.filter((key) => listing.deleting.has(key));
+  return [
+    ...variants.filter(({ mode }) => mode !== "targets"),
+    ...deleted.map((key): UntracedReceiver => ({ key, mode: "deletes successes" })),
+  ];
 }
 
-function riskOfUntraced({ key, mode }: UntracedReceiver, listing: Listing, registry: Registry): string | undefined {
+function riskOfRecipient({ key }: Recipient, listing: Listing, registry: Registry): string[] {
+  const change = retirementOf(key, listing, registry);
+  return change ? [`"${key}" has deliveries for some or all of these events, and ${change}: ${MAY_BE_SAME_WORK}`] : [];
+}
+
+function riskOfUntraced({ key, mode }: UntracedReceiver, listing: Listing, registry: Registry): string[] {
   const listed = `A firing process listed "${key}" ${HOW_IT_WAS_LISTED[mode]}`;
-  if (key === listing.receiverKey) return `${listed}, and a backfill repeats what it did then`;
-  const change = retirementOf(key, listing, registry, false);
-  return change && `${listed}, and that key ${change}: ${MAY_BE_SAME_WORK}`;
+  if (key === listing.receiverKey) return [`${listed}, and a backfill repeats what it did then`];
+  const change = retirementOf(key, listing, registry);
+  return change ? [`${listed}, and that key ${change}: ${MAY_BE_SAME_WORK}`] : [];
 }
 
 /**
- * Says why the listing's receiver may have replaced another. Returns undefined if this process seems to give the event
+ * Says why the listing's receiver may have replaced another. Returns undefined if this process gives every such event
  * to both, so that they do different work.
- *
- * @param isUnrelatedFanOut whether the other had targets before, and the listing's receiver has none. That is seldom a
- * rename, and no record shows whether its targets are now `() => []`, so the report only asks about it.
  */
-function retirementOf(
-  key: string,
-  { eventName }: Listing,
-  registry: Registry,
-  isUnrelatedFanOut: boolean,
-): string | undefined {
+function retirementOf(key: string, { eventName }: Listing, registry: Registry): string | undefined {
   const receiver = registry.receiversOf(eventName).find((one) => one.key === key);
   if (receiver === undefined) return "is not listed for this event here";
-  if (receiver.policy.targets === undefined || isUnrelatedFanOut) return undefined;
-  return "may now be retired with targets: () => []";
+  return receiver.policy.targets === undefined ? undefined : "may now be retired with targets: () => []";
 }

@@ -166,31 +166,28 @@ export class MissedEventSearch {
       below: higher(boundAfter(ids.at(-1)!), known?.below ?? ALL_EVENTS.above),
       count: ids.length,
       isPartial: true,
-      recipients: await this.#addRecipients(known?.recipients, range, listing),
+      recipients: merged(known?.recipients, await this.#core.storage.missedEvents.otherRecipients(range, listing)),
     });
   }
 
   /** Counts a gap, and moves its start past the events that have been repaired. */
-  async #count(listing: Listing, { above, below, recipients }: Extent): Promise<void> {
+  async #count(listing: Listing, { above, below, recipients: known }: Extent): Promise<void> {
     const ids: string[] = [];
+    const found: Recipient[] = [];
     let windows = 0;
     const goesOn = (): boolean => this.#hasTime() && windows < COUNTED_WINDOWS;
     const reached = await this.#scan(above, below, goesOn, async (window) => {
       ids.push(...await this.#core.storage.missedEvents.find(window, listing));
       if (ids.length === 0) return;
       windows++;
-      recipients = await this.#addRecipients(recipients, window, listing);
+      found.push(...await this.#core.storage.missedEvents.otherRecipients(window, listing));
     });
     const isPartial = reached < below;
     if (ids.length === 0 && !isPartial) return void this.#gaps.delete(listing);
     const start = ids[0] ? boundBefore(ids[0]) : reached;
+    // A partial count has read only the start of the gap.
+    const recipients = merged(isPartial ? known : [], found);
     this.#gaps.set(listing, { above: start, below, count: ids.length, isPartial, recipients });
-  }
-
-  /** Recipients add up over searches, because a count reads only the start of a large gap. */
-  async #addRecipients(known: Extent["recipients"] = [], range: EventRange, listing: Listing): Promise<Recipient[]> {
-    const all = [...known, ...await this.#core.storage.missedEvents.otherRecipients(range, listing)];
-    return [...new Map(all.map((recipient) => [`${recipient.hasTargets} ${recipient.key}`, recipient])).values()];
   }
 
   /** Reads a range by windows, and returns the id that it has reached. */
@@ -216,6 +213,11 @@ export class MissedEventSearch {
 /** A gap is dropped if its listing starts again, or if the evidence for it changes. */
 function keyOf({ name, listedAt, doubt }: Listing): string {
   return `${name} ${listedAt} ${doubt ?? "certain"}`;
+}
+
+function merged(known: readonly Recipient[] | undefined, found: readonly Recipient[]): Recipient[] {
+  const all = [...known ?? [], ...found];
+  return [...new Map(all.map((recipient) => [`${recipient.hasTargets} ${recipient.key}`, recipient])).values()];
 }
 
 /** A gap's bounds are whole milliseconds, which `backfill` can be given. */

@@ -1,6 +1,6 @@
 // Makes each kind of deploy, runs the commands that the report prints, and counts how often the work was done.
 import assert from "node:assert/strict";
-import { type CreateOutboxOptions, type Receiver, receiver } from "../../../../mod.ts";
+import { type CreateOutboxOptions, erase, type Receiver, receiver } from "../../../../mod.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { MissedEventSearch } from "../../../../src/operations/missed/search.ts";
 import type { Case, Cases } from "../given.ts";
@@ -84,6 +84,12 @@ export const missedAdviceCases: Cases = {
     reason: /"new" has deliveries for some or all of these events, and may now be retired/,
   }),
 
+  "a preview also names a retired fan-out": sendsOnce({
+    before: (mailer) => [mailer("old", RETIRED), mailer("new", ONE_TARGET)],
+    after: (mailer) => [mailer("old"), mailer("new", RETIRED)],
+    reason: /listed "old" with targets.* "new" has deliveries for some or all of these events, and may now be retired/,
+  }),
+
   "the rename of a receiver with targets repeats nothing": sendsOnce({
     before: (mailer) => [mailer("old", ONE_TARGET)],
     after: (mailer) => [mailer("old", RETIRED), mailer("new", ONE_TARGET)],
@@ -127,6 +133,40 @@ export const missedAdviceCases: Cases = {
     await follow(worker, shop.warnings[0]!);
     await shop.pass(worker);
     assert.deepEqual(emails.toSorted(), [2, 3]);
+  }),
+
+  "a gap gets a preview if every route lists the receiver, as those of 0.7.0 do if it had targets": inShop(
+    async (shop) => {
+      const worker = await shop.worker([receiver(Placed, "mail", nothing)]);
+      const { storage, identity } = coreOf(worker, "declare");
+      await shop.fire(shop.process([receiver(Placed, "mail", nothing, RETIRED)]), 1);
+      const routes = (await storage.applications.declarations()).filter(({ kind }) => kind === "route")
+        .map(({ kind, name, definition }) => {
+          return { kind, name, definition: JSON.stringify({ ...JSON.parse(definition), variants: undefined }) };
+        });
+      await storage.applications.declare(identity.app, routes, shop.clock.now());
+      assert.match((await findings(worker))[0]!.hint, /^Every firing process on record lists it.* --dry-run`$/);
+    },
+  ),
+
+  "a risk ends when the events that show it are erased": inShop(async (shop) => {
+    const worker = await shop.worker([receiver(Placed, "new", nothing)]);
+    const eventIds = await shop.fire(shop.process([receiver(Placed, "old", nothing)]), 1);
+    await shop.fire(shop.process([]), 2);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["new may have missed 3"]);
+    await erase(worker, { eventIds });
+    assert.deepEqual(await gaps(worker), ["new missed 2"]);
+  }),
+
+  "a preview is not logged again when its first events leave the report": inShop(async (shop) => {
+    const worker = await shop.worker([receiver(Placed, "new", nothing)]);
+    const old = shop.process([receiver(Placed, "old", nothing)]);
+    for (const days of [2, 6]) {
+      await shop.fire(old, 1);
+      await shop.pass(worker, { days });
+    }
+    assert.deepEqual([await gaps(worker), shop.warnings.length], [["new may have missed 1"], 1]);
   }),
 
   "the question names a receiver with targets that got the events": inShop(async (shop) => {
