@@ -93,8 +93,8 @@ class MissedEventWatch {
   }
 
   /**
-   * A gap is logged again only if it now starts earlier, its risks differ, or events remain after a backfill of a
-   * preview's range. One that merely grows would otherwise be logged every minute.
+   * A gap is logged again only if it now starts earlier, its risks differ, or events remain after a backfill that
+   * `recordBackfill` has recorded. One that merely grows would otherwise be logged every minute.
    */
   #logNewGaps({ gaps }: MissedEventSearch): void {
     const previous = this.#logged;

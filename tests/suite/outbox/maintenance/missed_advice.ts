@@ -145,7 +145,7 @@ export const missedAdviceCases: Cases = {
           return { kind, name, definition: JSON.stringify({ ...JSON.parse(definition), variants: undefined }) };
         });
       await storage.applications.declare(identity.app, routes, shop.clock.now());
-      assert.match((await findings(worker))[0]!.hint, /^Every firing process on record lists it.* --dry-run`$/);
+      assert.match((await findings(worker))[0]!.hint, /^No firing process on record lacks it.* --dry-run`$/);
     },
   ),
 
