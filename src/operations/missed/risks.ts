@@ -29,8 +29,8 @@ const RISKS_OF_DOUBTS: Record<Doubt, string> = {
 
 const UNREAD = "Another receiver may have got these events; their deliveries could not be read";
 /** Release 0.7.0 does not record which receivers have targets. */
-const UNEXPLAINED = "No firing process on record lacks it, so one on 0.7.0 may have listed it with targets, and a " +
-  "backfill repeats the events that had any";
+const UNEXPLAINED = "No firing process on record for that time lacks it. One on 0.7.0 may have listed it with " +
+  "targets, and a backfill repeats the events that had targets";
 const MAY_BE_SAME_WORK = "if its work is the same, a backfill repeats it";
 
 /** Returns a sentence for each risk, without its full stop. If there is none, no record shows a repeat. */

@@ -145,7 +145,10 @@ export const missedAdviceCases: Cases = {
           return { kind, name, definition: JSON.stringify({ ...JSON.parse(definition), variants: undefined }) };
         });
       await storage.applications.declare(identity.app, routes, shop.clock.now());
-      assert.match((await findings(worker))[0]!.hint, /^No firing process on record lacks it.* --dry-run`$/);
+      assert.match(
+        (await findings(worker))[0]!.hint,
+        /^No firing process on record for that time lacks it.* --dry-run`$/,
+      );
     },
   ),
 
