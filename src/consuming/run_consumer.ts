@@ -67,9 +67,13 @@ const OPTIONS = ["signal", "grace", "concurrency", "workerId", "onReady", "waitF
  * that consumer. It also retries parked messages and prunes ids older than `window`. A message is acknowledged after
  * its outcome commits, so the broker keeps it during a database outage.
  *
- * If it rejects, the health probes of its `outbox` fail until a consumer of the same name is started. If the broker
- * failed, `/readyz` only warns, unless the credentials were rejected: then it fails until that consumer has subscribed.
- * If the broker or the database failed, `/livez` first waits for the health app's `patience`.
+ * If `runConsumer` rejects, the health probes of its `outbox` fail until a consumer of the same name is started.
+ * There are three exceptions:
+ *
+ * - After a broker outage, `/readyz` only warns.
+ * - After the broker has rejected the credentials, `/readyz` fails until that consumer has subscribed.
+ * - After a broker or database failure, `/livez` fails only if the consumer is not restarted within the grace period
+ *   set by the option `patience` of `createHealthApp`.
  *
  * @param consumer the result of `consumer()`
  * @param subscription the source of messages, created by an adapter such as `rabbitmqSubscription`

@@ -35,7 +35,7 @@ const MAY_BE_SAME_WORK = "if its work is the same, a backfill repeats it";
 
 /** Returns a sentence for each risk, without its full stop. If there is none, no record shows a repeat. */
 export function risksOf({ listing, above, recipients }: Gap, registry: Registry): string[] {
-  // A process that had fired any later would have declared its route again.
+  // A firing process declares its routes every hour, so an older route belongs to none that fired during the gap.
   const routes = listing.routes.filter(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS > timeOfId(above).getTime());
   const traced = recipients?.filter(({ key }) => key !== INTAKE_KEY) ?? [];
   const untraced = routes.flatMap((route) => untracedIn(route, listing))
