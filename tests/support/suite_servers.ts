@@ -1,6 +1,7 @@
 /** Starts the servers that each suite needs. */
 import { env } from "node:process";
 import postgres from "postgres";
+import { installBetterSqlite3 } from "./better_sqlite3.ts";
 import { brokerVariables, openBroker } from "./brokers.ts";
 import { installTools } from "../../tools/install.ts";
 import { installChromium } from "./chromium.ts";
@@ -37,6 +38,9 @@ export class SuiteServers implements AsyncDisposable {
   /** The files of the suite run once on each of the returned sets of servers. */
   async for(suite: Suite, runtime: Runtime): Promise<Servers[]> {
     if (suite === "core") return [{ names: "SQLite, libSQL and PGlite", env: {} }];
+    if (suite === "better_sqlite3") {
+      return [{ names: "better-sqlite3", env: { OWED_TEST_BETTER_SQLITE3: installBetterSqlite3() } }];
+    }
     if (suite === "brokers") return [await this.#once("brokers", () => this.#startBrokers())];
     // Otherwise one test file could start a program that another is still installing.
     if (suite === "browser") {

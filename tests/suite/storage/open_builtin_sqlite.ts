@@ -2,6 +2,7 @@
 import { createRequire } from "node:module";
 import { DatabaseSync } from "node:sqlite";
 import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
+import { openBetterSqlite3 } from "../../support/better_sqlite3.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { followVirtualTime } from "../../support/virtual_time.ts";
@@ -18,6 +19,9 @@ const bun: BuiltinDriver = {
   connect: (path, options) => new (createRequire(import.meta.url)("bun:sqlite").Database)(path, options),
 };
 
+/** Installed from npm on first use, so `tests/core` must not use it. */
+export const betterSqlite3: BuiltinDriver = { name: "better-sqlite3", connect: openBetterSqlite3 };
+
 /** The drivers of this runtime. The shared suites run on the first. */
 export const builtinDrivers: readonly [BuiltinDriver, ...BuiltinDriver[]] = "Bun" in globalThis ? [bun, node] : [node];
 
@@ -25,6 +29,12 @@ export const builtinDrivers: readonly [BuiltinDriver, ...BuiltinDriver[]] = "Bun
 export const virtualTimeDriver: BuiltinDriver = {
   name: "node:sqlite in virtual time",
   connect: (path, options) => followVirtualTime(node.connect(path, options)),
+};
+
+/** The storage cases that these drivers skip, besides `oneWriter`. */
+export const synchronous = {
+  reason: "statements run on the JavaScript thread: none can be left running",
+  tests: ["acknowledge: abandon does not wait for a running statement"],
 };
 
 const TABLES =
@@ -42,8 +52,12 @@ export async function openBuiltinSqlite(
   };
   const [storage, second, client] = [sqliteStorage(connect), sqliteStorage(connect), connect()];
   const table = (name: string) => `"owed_${name}"`;
-  const execute = async (db: unknown, sql: string) =>
-    (db as DatabaseSync).prepare(sql).all().map((row) => ({ ...row }));
+  const execute = async (db: unknown, sql: string) => {
+    const statement = (db as DatabaseSync).prepare(sql);
+    if (Reflect.get(statement, "reader") !== false) return statement.all().map((row) => ({ ...row }));
+    statement.run(); // In `better-sqlite3`, `all` throws if the statement returns no rows.
+    return [];
+  };
   const write = <R>(work: () => Promise<R>) => queuesWrites ? storage.yielding(work) : work();
   return {
     storage,

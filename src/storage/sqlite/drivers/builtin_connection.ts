@@ -1,8 +1,8 @@
-/** Hides the differences between `node:sqlite` and `bun:sqlite`. Both are typed structurally. */
+/** Hides the differences between `node:sqlite`, `bun:sqlite` and `better-sqlite3`. All are typed structurally. */
 import type { Row, Statement, Value } from "./client.ts";
 import { codeOf, messageOf } from "./errors.ts";
 
-/** The members of a `DatabaseSync` (`node:sqlite`) or a `Database` (`bun:sqlite`) that the storage uses. */
+/** The members of a connection of `node:sqlite`, `bun:sqlite` or `better-sqlite3` that the storage uses. */
 export interface SqliteDatabase {
   /** Compiles one statement. */
   prepare(sql: string): unknown;
@@ -12,11 +12,15 @@ export interface SqliteDatabase {
   close(): unknown;
   /** Whether a transaction is open, in `node:sqlite`. */
   readonly isTransaction?: boolean;
-  /** Whether a transaction is open, in `bun:sqlite`. */
+  /** Whether a transaction is open, in `bun:sqlite` and `better-sqlite3`. */
   readonly inTransaction?: boolean;
 }
 
+type DriverName = "node:sqlite" | "bun:sqlite" | "better-sqlite3";
+
 interface NativeStatement {
+  /** Whether the statement returns rows, in `better-sqlite3`. */
+  readonly reader?: boolean;
   all(...parameters: unknown[]): Row[];
   run(...parameters: unknown[]): { readonly changes: number | bigint };
   setReturnArrays?(enabled: boolean): void;
@@ -26,6 +30,8 @@ interface NativeStatement {
 interface CachedStatement {
   readonly native: NativeStatement;
   readonly bind: (args: readonly Value[]) => unknown[];
+  /** `better-sqlite3` refuses `all` for a statement that returns no rows. */
+  readonly needsRun: boolean;
 }
 
 /** Savepoint names vary, so the cache needs a bound. */
@@ -66,21 +72,29 @@ export function isSqliteDatabase(value: unknown): value is SqliteDatabase {
     typeof (db.isTransaction ?? db.inTransaction) === "boolean";
 }
 
+/** Names a connection's driver by its public members. Any other driver is used like `bun:sqlite`. */
+function driverOf(db: SqliteDatabase): DriverName {
+  if (db.isTransaction !== undefined) return "node:sqlite";
+  // Two imitations of `better-sqlite3` bind `?1` by position: the `libsql` package, and subclasses of Bun's `Database`.
+  const isImitation = "sync" in db && "syncUntil" in db || "fileControl" in db;
+  return "unsafeMode" in db && !isImitation ? "better-sqlite3" : "bun:sqlite";
+}
+
 /** One synchronous connection and its prepared statements. */
 export class BuiltinConnection<Db extends SqliteDatabase> {
   readonly db: Db;
-  readonly #isNode: boolean;
+  readonly driver: DriverName;
   readonly #statements = new Map<string, CachedStatement>();
   #path: string | undefined;
 
   constructor(db: Db) {
     this.db = db;
-    this.#isNode = db.isTransaction !== undefined;
+    this.driver = driverOf(db);
   }
 
   get inTransaction(): boolean {
     try {
-      return (this.#isNode ? this.db.isTransaction : this.db.inTransaction) === true;
+      return (this.driver === "node:sqlite" ? this.db.isTransaction : this.db.inTransaction) === true;
     } catch {
       return false; // The connection is closed.
     }
@@ -93,8 +107,10 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
 
   all({ sql, args }: Statement): Row[] {
     return withErrorCode(() => {
-      const { native, bind } = this.#prepare(sql);
-      return native.all(...bind(args));
+      const { native, bind, needsRun } = this.#prepare(sql);
+      if (!needsRun) return native.all(...bind(args));
+      native.run(...bind(args));
+      return [];
     });
   }
 
@@ -127,7 +143,8 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
     if (this.#statements.size >= MAX_CACHED_STATEMENTS) this.#clearStatements();
     const native = this.db.prepare(sql) as NativeStatement;
     native.setReturnArrays?.(false);
-    const statement = { native, bind: binderFor(sql, this.#isNode) };
+    const needsRun = this.driver === "better-sqlite3" && native.reader === false;
+    const statement = { native, bind: binderFor(sql, this.driver), needsRun };
     this.#statements.set(sql, statement);
     return statement;
   }
@@ -141,18 +158,18 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
 /**
  * Returns a function that puts arguments into the form that the driver takes for this statement.
  *
- * Both drivers reject arguments that a statement does not use. `node:sqlite` treats `?1` as a name, while the names in
- * `bun:sqlite` depend on its `strict` option, so that driver gets positions.
+ * The drivers reject arguments that a statement does not use. `node:sqlite` treats `?1` as a name, and so does
+ * `better-sqlite3`, without the `?`. The names in `bun:sqlite` depend on its `strict` option, so it gets positions.
  */
-function binderFor(sql: string, byName: boolean): CachedStatement["bind"] {
+function binderFor(sql: string, driver: DriverName): CachedStatement["bind"] {
   // Strings and comments are matched too, so that a `?1` inside one is not taken for a parameter.
   const tokens = new Set(sql.match(/'[^']*'|--[^\n]*|\?\d+/g));
   const used = [...tokens].filter((token) => token[0] === "?").map((name) => [name, Number(name.slice(1))] as const);
   const count = Math.max(0, ...used.map(([, position]) => position));
-  if (!byName || count === 0) return (args) => args.slice(0, count);
+  if (driver === "bun:sqlite" || count === 0) return (args) => args.slice(0, count);
   return (args) => {
     const named: Record<string, Value | undefined> = {};
-    for (const [name, position] of used) named[name] = args[position - 1];
+    for (const [name, position] of used) named[driver === "node:sqlite" ? name : position] = args[position - 1];
     return [named];
   };
 }
