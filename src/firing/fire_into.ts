@@ -84,7 +84,7 @@ export async function fireInto(
   const { duplicates } = await core.storage.append(storageTx, rows, deliveries, core.clock.now());
   if (duplicates.size > 0 && options.onDuplicate !== "ignore") {
     const written = rows.filter((row) => !duplicates.has(row.id)).map((row) => row.id);
-    if (written.length > 0) await core.storage.retract(storageTx, written);
+    if (written.length > 0) await retract(scope, written);
     const taken = rows.find((row) => duplicates.has(row.id))!;
     throw new DuplicateEvent(taken.name, duplicates.get(taken.id)!);
   }
@@ -98,6 +98,16 @@ export async function fireInto(
     throw veto;
   }
   return prepared.map((one) => one && (duplicates.get(one.row.id) ?? one.row.id));
+}
+
+/** Deletes the events of a refused batch. A failure may leave some without deliveries, so it vetoes the commit. */
+async function retract(scope: TxScope, eventIds: readonly string[]): Promise<void> {
+  try {
+    await scope.core.storage.retract(scope.storageTx, eventIds);
+  } catch (error) {
+    await scope.doom(error);
+    throw error;
+  }
 }
 
 /** Whether firing these events may run async user code, which could set a savepoint. */

@@ -1,7 +1,14 @@
+/**
+ * Writes a fire in the caller's transaction. SQLite inserts into one table per statement, and leaves a transaction
+ * usable after a statement fails. The application may catch that error and commit, so the events of a failed fire are
+ * deleted again. If that fails too, the transaction is doomed. A savepoint would add two statements to every fire.
+ */
 import type { Instant } from "../../util/instant.ts";
 import { JSON_DELIVERIES, oneEvent } from "../shared/one_event.ts";
 import type { NewDelivery, NewEvent } from "../records.ts";
 import type { Appended } from "../storage.ts";
+import type { Row, Statement } from "./drivers/client.ts";
+import { isBusy, messageOf } from "./drivers/errors.ts";
 import { deliveryArguments } from "./statements/append_one.ts";
 import type { Statements } from "./statements/statements.ts";
 import type { SqliteTransaction } from "./transaction.ts";
@@ -15,6 +22,56 @@ export async function append(
   now: Instant | null,
 ): Promise<Appended> {
   if (events.length === 0) return { duplicates: new Map() };
+  // A synchronous transaction commits at the first `await`, which would be too early to undo a failure.
+  if (tx.isSynchronous) return appendSync(sql, tx, events, deliveries, now);
+  const inserts = insertsOf(sql, events, deliveries, now);
+  try {
+    return appendedBy(sql, events, await tx.run(inserts));
+  } catch (error) {
+    // Only the first insert waits for the lock, so nothing was written if that was busy.
+    if (inserts.length > 1 && tx.isOpen && !isBusy(error)) {
+      await deleteIfWritten(sql, tx, events).catch(() => tx.doom());
+    }
+    throw error;
+  }
+}
+
+/** Like `append`, for at least one event on a synchronous driver. */
+export function appendSync(
+  sql: Statements,
+  tx: SqliteTransaction<unknown>,
+  events: readonly NewEvent[],
+  deliveries: readonly NewDelivery[],
+  now: Instant | null,
+): Appended {
+  const [eventInsert, deliveryInsert] = insertsOf(sql, events, deliveries, now);
+  const results = tx.runSync([eventInsert!]);
+  try {
+    if (deliveryInsert) tx.runSync([deliveryInsert]);
+  } catch (error) {
+    try {
+      if (tx.isOpen) tx.runSync(deletesOf(sql, events.map(({ id }) => id)));
+    } catch {
+      // The driver rolls back before `doom` returns its promise.
+      tx.doom().catch(() => {});
+    }
+    throw error;
+  }
+  return appendedBy(sql, events, results);
+}
+
+/** The statements that delete events of this transaction, and their deliveries. */
+export function deletesOf(sql: Statements, eventIds: readonly string[]): Statement[] {
+  return [sql.retractDeliveries.bind({ eventIds }), sql.retract.bind({ eventIds })];
+}
+
+/** The insert of the events and, if there are any deliveries, the insert of those. */
+function insertsOf(
+  sql: Statements,
+  events: readonly NewEvent[],
+  deliveries: readonly NewDelivery[],
+  now: Instant | null,
+): Statement[] {
   const [event] = events;
   if (events.length === 1 && event?.dedupeKey === null) {
     const shape = oneEvent(event, deliveries, { hasNow: now !== null, hasMark: false });
@@ -22,19 +79,42 @@ export async function append(
       const inserts = sql.appendOne(shape);
       const statements = [inserts.event.bind({ now, ...event })];
       if (inserts.deliveries) statements.push(inserts.deliveries.bind(deliveryArguments(event.id, deliveries, now)));
-      await tx.run(statements);
-      return { duplicates: new Map() };
+      return statements;
     }
   }
 
-  const hasDedupeKeys = events.some(({ dedupeKey }) => dedupeKey !== null);
-  const statements = [(hasDedupeKeys ? sql.appendOnce : sql.append).bind({ events, now })];
+  const statements = [(hasDedupeKeys(events) ? sql.appendOnce : sql.append).bind({ events, now })];
   if (deliveries.length > 0) {
     const isScheduled = deliveries.some(({ dueAt, dueInMs }) => dueAt !== null || dueInMs !== null);
     statements.push((isScheduled ? sql.appendScheduled : sql.appendDeliveries).bind({ deliveries, now }));
   }
-  const [stored] = await tx.run(statements);
-  return { duplicates: hasDedupeKeys ? duplicatesOf(events, sql.appendOnce.decode(stored!)) : new Map() };
+  return statements;
+}
+
+/** Reads the results of `insertsOf`. */
+function appendedBy(sql: Statements, events: readonly NewEvent[], [stored]: readonly Row[][]): Appended {
+  return { duplicates: hasDedupeKeys(events) ? duplicatesOf(events, sql.appendOnce.decode(stored!)) : new Map() };
+}
+
+function hasDedupeKeys(events: readonly NewEvent[]): boolean {
+  return events.some(({ dedupeKey }) => dedupeKey !== null);
+}
+
+/**
+ * Undoes a batch, whose error does not say which insert failed. It looks first, because whatever stopped the first
+ * insert would also stop a delete, and the application's transaction would be doomed for nothing.
+ */
+async function deleteIfWritten(
+  sql: Statements,
+  tx: SqliteTransaction<unknown>,
+  events: readonly NewEvent[],
+): Promise<void> {
+  const eventIds = events.map(({ id }) => id);
+  const [written] = await tx.run([sql.findAnyEvent.bind({ eventIds })]).catch((error) => {
+    if (messageOf(error).includes("no such table")) return [];
+    throw error;
+  });
+  if (written?.length) await tx.run(deletesOf(sql, eventIds));
 }
 
 interface StoredEvent {

@@ -25,7 +25,7 @@ import type {
 } from "../storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
 import { openAcknowledgement, openAcknowledgementWithin } from "./acknowledgement.ts";
-import { append } from "./append.ts";
+import { append, deletesOf } from "./append.ts";
 import { claimDue, claimNamed, claimTargets, takeOver } from "./claim.ts";
 import { watchChanges } from "./connection/listen.ts";
 import type { Database } from "./connection/database.ts";
@@ -129,9 +129,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   async serialize(_tx: StorageTransaction, _keys: readonly string[]): Promise<void> {}
 
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
-    const { retractDeliveries, retract } = this.#database.sql;
-    const statements = [retractDeliveries.bind({ eventIds }), retract.bind({ eventIds })];
-    await this.#runner.inside(tx, (within) => within.run(statements));
+    await this.#runner.inside(tx, (within) => within.run(deletesOf(this.#database.sql, eventIds)));
   }
 
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {

@@ -92,6 +92,16 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     return await this.#open.run(statements);
   }
 
+  /** Whether the driver is synchronous, and so supports `runSync`. */
+  get isSynchronous(): boolean {
+    return this.#root.open.runSync !== undefined;
+  }
+
+  /** Like `run`, without yielding. */
+  runSync(statements: readonly Statement[]): Row[][] {
+    return this.#open.runSync!(statements);
+  }
+
   /** Runs one statement that returns no rows, and returns the number of changed rows. */
   async change(statement: Statement): Promise<number> {
     return await this.#open.change(statement);

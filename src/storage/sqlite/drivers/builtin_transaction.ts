@@ -47,6 +47,10 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   }
 
   async run(statements: readonly Statement[]): Promise<Row[][]> {
+    return this.runSync(statements);
+  }
+
+  runSync(statements: readonly Statement[]): Row[][] {
     this.#requireOpen();
     return statements.map((statement) => this.#connection.all(statement));
   }

@@ -39,6 +39,8 @@ export interface OpenTransaction<Tx = unknown> {
   guard?(state: GuardState): Tx;
   /** Runs statements in order, stopping at the first failure. */
   run(statements: readonly Statement[]): Promise<Row[][]>;
+  /** Like `run`, without yielding. Only on a synchronous driver, whose `rollback` must not yield either. */
+  runSync?(statements: readonly Statement[]): Row[][];
   /** Runs a statement that returns no rows, and returns the number of changed rows. Cheaper than `run`. */
   change(statement: Statement): Promise<number>;
   /** Runs a script of statements without parameters. */

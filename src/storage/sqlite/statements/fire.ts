@@ -105,6 +105,15 @@ export function fireStatements(tables: Tables) {
         returning 1`,
     }),
 
+    /** Returns a row if any of these events is stored. */
+    findAnyEvent: statement({
+      parameters: { eventIds: parameter.list },
+      sql: ({ eventIds }) => `
+        select 1 from ${tables.events}
+        where id in (select value from json_each(${eventIds}))
+        limit 1`,
+    }),
+
     /** Deletes the deliveries of events. It runs before `retract`, because no foreign key cascades. */
     retractDeliveries: statement({
       parameters: { eventIds: parameter.list },

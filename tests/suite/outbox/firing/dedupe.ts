@@ -127,6 +127,15 @@ export const dedupeCases: Cases = {
     assert.equal((await given.events()).length, 1);
   },
 
+  "a batch with a duplicate cannot commit if its other events could not be deleted": async (given) => {
+    const failure = new Error("the delete failed");
+    const storage = given.changed({ retract: () => Promise.reject(failure) });
+    const outbox = given.outbox([onOrder("stock")], { storage });
+    const batch = outbox.transaction((tx) => rejection(fireAll(tx, [order(1), order(2)], { dedupeKey: () => "k" })));
+    assert.equal(await rejection(batch), failure);
+    await given.nothing();
+  },
+
   "one of two concurrent transactions wins, and the other sees a duplicate": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const attempts = await Promise.allSettled(

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { anyEvent, event, fire, fireAll, receiver } from "../../../../mod.ts";
+import { anyEvent, event, fire, fireAll, receiver, type Tx } from "../../../../mod.ts";
 import { type Cases, rejection, upTo } from "../given.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 
@@ -15,6 +15,31 @@ export const firingCases: Cases = {
     await outbox.transaction((tx) => fire(tx, order()));
     assert.equal((await given.events()).length, 1);
     assert.deepEqual(await given.outcomes(), ["stock pending 0", "mail pending 0"]);
+  },
+
+  "an event whose deliveries are refused does not commit, even if the caller catches the error": async (given) => {
+    await using database = await given.fresh();
+    const { storage, query, table } = database;
+    await storage.migrate();
+    await query(
+      given.dialect === "sqlite"
+        ? `create trigger refuse before insert on ${table("deliveries")} when new.receiver_key = 'mail'
+           begin select raise(fail, 'violates a check'); end`
+        : `alter table ${table("deliveries")} add check (receiver_key <> 'mail')`,
+    );
+    await using outbox = given.outbox([onOrder("stock"), onOrder("mail")], { storage });
+    const fires = [
+      (tx: Tx) => fire(tx, order()),
+      (tx: Tx) => fire(tx, order(), { dedupeKey: "k" }),
+      (tx: Tx) => fireAll(tx, [order(1), order(2)]),
+    ];
+    for (const fireIn of fires) {
+      const work = (tx: Tx) => fireIn(tx).catch(() => {});
+      await outbox.transaction(work).catch(() => {}); // Postgres refuses the commit.
+      await outbox.joining((join) => database.begin((trx) => work(join(trx)))).catch(() => {});
+      await assert.rejects(outbox.transaction<unknown>(fireIn), /check/i);
+      assert.deepEqual([await storage.findEvents({}), await storage.findDeliveries({})], [[], []]);
+    }
   },
 
   "stores an event that has no receivers": async (given) => {
