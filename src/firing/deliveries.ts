@@ -4,7 +4,7 @@ import type { Core } from "../core.ts";
 import { listensTo, listensToAll, type Receiver } from "../declaration/receiver.ts";
 import { show, SURROGATE_ADVICE } from "../util/validation.ts";
 import { isolate } from "../util/async_context.ts";
-import { longDuration } from "../util/duration.ts";
+import { type Duration, longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/shared/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/records.ts";
@@ -108,10 +108,14 @@ export async function dueOf(receiver: Receiver, decoded: unknown, context: Inlin
   const { due } = receiver.policy;
   if (due === undefined) return DUE_NOW;
   if (typeof due === "number") return { dueAt: null, dueInMs: due };
-  const result = await withFrozenPayload(decoded, () => isolate(due, decoded as never, context));
+  return checkedDue(receiver, await withFrozenPayload(decoded, () => isolate(due, decoded as never, context)));
+}
+
+/** Validates what a receiver's `due` function returned. */
+export function checkedDue(receiver: Receiver, result: unknown): Due {
   const what = `what due of receiver "${receiver.key}" returned`;
   if (isInstant(result)) return { dueAt: instantOf(result, what), dueInMs: null };
-  return { dueAt: null, dueInMs: longDuration(result, 0, what) };
+  return { dueAt: null, dueInMs: longDuration(result as Duration, 0, what) };
 }
 
 function isInstant(value: unknown): value is InstantLike {
@@ -120,22 +124,28 @@ function isInstant(value: unknown): value is InstantLike {
       typeof (value as { epochMilliseconds?: unknown }).epochMilliseconds === "number");
 }
 
-/**
- * Returns a receiver's distinct targets, or `[""]` if it does not fan out.
- *
- * @throws {TypeError} for a target that is not a string, is empty (reserved for no fan-out), or cannot be stored
- * @throws {RangeError} if the targets exceed `maxTargets` or `maxTargetLength`
- */
+/** Returns a receiver's distinct targets, or `[""]` if it does not fan out. */
 export async function targetsOf(
-  { settings: { maxTargets, maxTargetLength } }: Core,
+  core: Core,
   receiver: Receiver,
   decoded: unknown,
   context: InlineContext,
 ): Promise<Iterable<string>> {
   const { targets } = receiver.policy;
   if (targets === undefined) return [""];
-  const what = `what targets of receiver "${receiver.key}" returned`;
   const returned: unknown = await withFrozenPayload(decoded, () => isolate(targets, decoded as never, context));
+  return checkedTargets(core, receiver, returned);
+}
+
+/**
+ * Validates what a receiver's `targets` function returned, and removes duplicates.
+ *
+ * @throws {TypeError} for a target that is not a string, is empty (reserved for no fan-out), or cannot be stored
+ * @throws {RangeError} if the targets exceed `maxTargets` or `maxTargetLength`
+ */
+export function checkedTargets(core: Core, receiver: Receiver, returned: unknown): Iterable<string> {
+  const { maxTargets, maxTargetLength } = core.settings;
+  const what = `what targets of receiver "${receiver.key}" returned`;
   // A string is iterable too: each of its letters would be a target.
   if (typeof returned === "string" || typeof (returned as Iterable<string> | null)?.[Symbol.iterator] !== "function") {
     throw new TypeError(`Cannot use ${what}: expected a list of strings, got ${show(returned)}`);

@@ -110,7 +110,8 @@ function rejectSyncDrizzle(value: unknown): void {
   if ((value as { resultKind?: string } | null | undefined)?.resultKind !== "sync") return;
   throw new TypeError(
     "Cannot use Drizzle on a synchronous SQLite driver: it commits before an async callback finishes; " +
-      "use drizzle-orm/libsql, which opens the same file",
+      "in db.transaction(), call fireSync(outbox, trx, event) of @owed/outbox/sqlite, which needs no adapter. " +
+      "See docs/guides/sqlite.md",
   );
 }
 

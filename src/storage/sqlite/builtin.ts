@@ -1,14 +1,12 @@
-/**
- * The outbox on the runtime's built-in SQLite: `node:sqlite` or `bun:sqlite`.
- *
- * @module
- */
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import type { Storage } from "../storage.ts";
+import { registerSyncWriter } from "../sync_writer.ts";
+import { appendSync } from "./append.ts";
 import { Database } from "./connection/database.ts";
 import { BuiltinSqlite, factoryRequired } from "./drivers/builtin.ts";
 import type { SqliteDatabase } from "./drivers/builtin_connection.ts";
 import { SqliteStorage } from "./storage.ts";
+import { SqliteTransaction } from "./transaction.ts";
 
 export type { SqliteDatabase };
 
@@ -21,7 +19,8 @@ export interface SqliteStorageOptions {
 }
 
 /**
- * Creates a storage on `node:sqlite` or `bun:sqlite`. It uses the same tables as `libsqlStorage`.
+ * Creates a storage on `bun:sqlite`, `node:sqlite` or `better-sqlite3`. It uses the same tables as `libsqlStorage`.
+ * To fire in the driver's own transactions, use `fireSync`.
  *
  * `open` must return a new connection on every call. The storage calls it on first use, and `close()` closes the
  * connections. An in-memory database is migrated automatically; call `migrate()` for a file, which is switched to WAL
@@ -49,5 +48,16 @@ export function sqliteStorage<Db extends SqliteDatabase>(
   if (typeof open !== "function") throw factoryRequired("the first argument is not a function");
   const { prefix = "owed_", address } = options;
   const database = new Database<Db>(() => new BuiltinSqlite(open), { prefix, storage: "SQLite", address });
-  return new SqliteStorage<Db>("SQLite", database, true);
+  const storage = new SqliteStorage<Db>("SQLite", database, true);
+  registerSyncWriter(storage, {
+    join: (client) => SqliteTransaction.foreign((database.client as BuiltinSqlite<Db>).joinSync(client)),
+    append(tx, event, deliveries, now) {
+      try {
+        return appendSync(database.sql, SqliteTransaction.of(tx), [event], deliveries, now ?? null);
+      } catch (error) {
+        throw database.translateError(error);
+      }
+    },
+  });
+  return storage;
 }

@@ -34,7 +34,7 @@ export function drizzleOnBuiltinSqlite(): void {
       );
       assert.deepEqual(db.all("select id from orders"), [{ id: 1 }]);
 
-      const advice = /commits before an async callback finishes; use drizzle-orm\/libsql/;
+      const advice = /commits before an async callback finishes; .* call fireSync.* See docs\/guides\/sqlite.md/;
       assert.throws(() => drizzleAdapter(db), advice);
       await assert.rejects(outbox.joining((join) => db.transaction(join)), advice);
     });

@@ -406,6 +406,8 @@ export class Database<Tx> {
 
   /** Translates the driver error of a write. */
   translateError(error: unknown): unknown {
+    // A fire in the application's transaction can be the first use, which does not call `locate`.
+    this.#errors.location ??= this.client.location;
     return this.#errors.translateError("write to", error);
   }
 }

@@ -28,9 +28,22 @@ interface JoiningCall {
 
 const joiningCall = new AsyncLocalStorage<JoiningCall>();
 
+const FIRE_SYNC_ADVICE = "The driver's db.transaction() commits at the first await: inside it, call " +
+  "fireSync(outbox, db, event) of @owed/outbox/sqlite. See docs/guides/sqlite.md";
+
+/** An application's transaction that `fire` writes in. If it ended first, it was probably a synchronous one. */
+class JoinedTransaction<Db extends SqliteDatabase> extends BuiltinTransaction<Db> {
+  override runSync(statements: readonly Statement[]): Row[][] {
+    if (this.isOpen) return super.runSync(statements);
+    const error = new Error(`Cannot use this transaction: it has ended. ${FIRE_SYNC_ADVICE}`);
+    throw Object.assign(error, { code: "TRANSACTION_CLOSED" });
+  }
+}
+
 /**
- * The driver for `node:sqlite` and `bun:sqlite`. A transaction includes every statement on its connection, so the
- * driver opens private connections, and application code reaches them only through a guarded transaction.
+ * The driver for `node:sqlite`, `bun:sqlite` and `better-sqlite3`. A transaction includes every statement on its
+ * connection, so the driver opens private connections, and application code reaches them only through a guarded
+ * transaction.
  */
 export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db> {
   readonly identity: object = this;
@@ -42,9 +55,12 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     this.#open = open;
   }
 
+  get location(): DatabaseLocation | undefined {
+    return this.#opened && locationOf(this.#opened.writer);
+  }
+
   async locate(): Promise<DatabaseLocation> {
-    const { path } = this.#connections.writer;
-    return path === "" ? { kind: "memory" } : { kind: "file", path };
+    return locationOf(this.#connections.writer);
   }
 
   async read(statement: Statement): Promise<Row[]> {
@@ -75,18 +91,22 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
 
   join(client: unknown): OpenTransaction<Db> | null {
     if (!isSqliteDatabase(client)) return null;
-    const connection = this.#joined.get(client) ?? new BuiltinConnection(client as Db);
-    this.#joined.set(client, connection);
+    const connection = this.#connectionOf(client);
     if (!connection.inTransaction) {
-      throw new TypeError('Cannot join this transaction: the connection has none open; run "begin immediate" first');
+      throw new TypeError(
+        `Cannot join this transaction: the connection has none open; run "begin immediate" first. ${FIRE_SYNC_ADVICE}`,
+      );
     }
-    if (connection.path === "" || connection.path !== this.#connections.writer.path) {
+    const { writer } = this.#connections;
+    if (connection.path === "" || connection.path !== writer.path) {
       throw new TypeError("Cannot join this transaction: it is not on the outbox's file; use outbox.transaction()");
     }
+    // Under Bun, `bun:sqlite` and `node:sqlite` could always be mixed here, so only `better-sqlite3` is checked.
+    if ([connection.driver, writer.driver].includes("better-sqlite3")) requireSameDriver(connection, writer);
     const call = joiningCall.getStore();
-    if (!call?.isActive) return new BuiltinTransaction(connection);
+    if (!call?.isActive) return new JoinedTransaction(connection);
     const { cleanups } = call;
-    const tx = new BuiltinTransaction(connection, () => {
+    const tx = new JoinedTransaction(connection, () => {
       // We have rolled the application's transaction back, as after an inline receiver's error. If the application
       // catches that error and goes on, each of its remaining writes would commit by itself. Make them fail instead.
       connection.exec("pragma query_only = on");
@@ -94,6 +114,33 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     });
     cleanups.push(() => tx.detach());
     return tx;
+  }
+
+  /** Like `join`, for `fireSync`, whose mistakes have other remedies. */
+  joinSync(client: unknown): OpenTransaction<Db> {
+    const connection = isSqliteDatabase(client) ? this.#connectionOf(client) : undefined;
+    if (!connection?.inTransaction) {
+      throw new TypeError(
+        "Cannot fire: the second argument of fireSync must be Drizzle's transaction, or a connection that has one " +
+          "open; call it inside db.transaction(), whose callback must not be async. See docs/guides/sqlite.md",
+      );
+    }
+    const { writer } = this.#connections;
+    if (connection.path === "" || connection.path !== writer.path) {
+      throw new TypeError(
+        `Cannot fire: the transaction is on ${connection.path || ":memory:"}, and the outbox on ` +
+          `${writer.path || "a :memory: of its own"}; open the same file for both, in tests a temporary one`,
+      );
+    }
+    requireSameDriver(connection, writer);
+    return new BuiltinTransaction(connection);
+  }
+
+  /** Keeps one wrapper for each of the application's connections, so that statements are prepared once. */
+  #connectionOf(client: SqliteDatabase): BuiltinConnection<Db> {
+    let connection = this.#joined.get(client);
+    if (!connection) this.#joined.set(client, connection = new BuiltinConnection(client as Db));
+    return connection;
   }
 
   async joining<R>(work: () => Promise<R>): Promise<R> {
@@ -158,13 +205,26 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     // Turso's drivers have the same method names.
     if (isPromise(db) || db?.exec?.constructor.name === "AsyncFunction") {
       throw new TypeError(
-        "Cannot make a SQLite storage: the function or its driver is asynchronous; return a connection of node:sqlite " +
-          "or bun:sqlite, or use libsqlStorage with @libsql/client",
+        "Cannot make a SQLite storage: the function or its driver is asynchronous; return a connection of " +
+          "node:sqlite, bun:sqlite or better-sqlite3, or use libsqlStorage with @libsql/client",
       );
     }
     if (isSqliteDatabase(db)) return new BuiltinConnection(db);
-    throw factoryRequired("the function did not return a connection of node:sqlite or bun:sqlite");
+    throw factoryRequired("the function did not return a connection of node:sqlite, bun:sqlite or better-sqlite3");
   }
+}
+
+/** Two drivers may each have their own copy of SQLite. In one process, both can then hold a file's write lock. */
+function requireSameDriver({ driver }: { readonly driver: string }, outbox: { readonly driver: string }): void {
+  if (driver === outbox.driver) return;
+  throw new TypeError(
+    `Cannot join this transaction: it uses ${driver} and the outbox uses ${outbox.driver}. Two drivers may not see ` +
+      `each other's locks, and can lose committed rows; open the connections of sqliteStorage with ${driver}`,
+  );
+}
+
+function locationOf({ path }: BuiltinConnection<SqliteDatabase>): DatabaseLocation {
+  return path === "" ? { kind: "memory" } : { kind: "file", path };
 }
 
 /** Thrown when the storage cannot open connections of its own. */

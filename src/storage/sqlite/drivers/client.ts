@@ -69,6 +69,8 @@ export interface BegunTransaction<Tx> {
 export interface SqliteClient<Tx = unknown> {
   /** Equal for storages that share a client. */
   readonly identity: object;
+  /** Where the database is, if the driver knows that without a call of `locate`. */
+  readonly location?: DatabaseLocation | undefined;
   /** Determines where the database is, without locking. */
   locate(): Promise<DatabaseLocation>;
   /** Runs one query outside any transaction, however large its result. */

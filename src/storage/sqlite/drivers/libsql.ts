@@ -62,9 +62,11 @@ export function clientOf<Tx extends LibsqlTransaction>(value: unknown): LibsqlCl
     typeof client?.[name] === "function"
   );
   if (isClient) return value as LibsqlClient<Tx>;
+  const advice = value === undefined
+    ? "got undefined. If you passed db.$client, your version of Drizzle lacks it; pass the client that you gave Drizzle"
+    : "import createClient from @libsql/client or @tursodatabase/serverless/compat, because Turso's connect() is not " +
+      "supported. For bun:sqlite, node:sqlite or better-sqlite3, use sqliteStorage of @owed/outbox/sqlite";
   throw new TypeError(
-    "Cannot use this as a libSQL client: expected what createClient() returns, or a function that returns one; " +
-      "import createClient from @libsql/client or @tursodatabase/serverless/compat, because Turso's connect() is " +
-      "not supported",
+    `Cannot use this as a libSQL client: expected what createClient() returns, or a function that returns one; ${advice}`,
   );
 }

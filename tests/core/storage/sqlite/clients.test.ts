@@ -71,6 +71,7 @@ describe("libSQL: clients", () => {
   it("rejects an invalid client or factory", async () => {
     const refusal = /Cannot use this as a libSQL client: expected what createClient\(\) returns/;
     assert.throws(() => libsqlStorage({} as never), refusal);
+    assert.throws(() => libsqlStorage(undefined as never), /got undefined. If you passed db.\$client/);
     await assert.rejects(libsqlStorage((() => ({})) as never).health(), refusal);
   });
 

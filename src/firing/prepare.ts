@@ -1,0 +1,186 @@
+// Validates an event and builds its row: `encodeEvent`, then decoding if that is needed, then `prepare`. Decoding is a
+// step of its own because only it can be asynchronous, which `fire` awaits and `fireSync` refuses.
+
+import type { Core } from "../core.ts";
+import { PayloadUndecodable } from "../declaration/codec.ts";
+import type { AnyEventDefinition, EventInstance } from "../declaration/event.ts";
+import { encodePayload } from "../declaration/payload.ts";
+import type { Receiver } from "../declaration/receiver.ts";
+import { decodePayload } from "../declaration/stored_payload.ts";
+import { PayloadRefused } from "../errors.ts";
+import { explainFrozenPayload } from "../retry/frozen_payload.ts";
+import type { NewEvent } from "../storage/records.ts";
+import { RELOAD_ADVICE } from "../util/copies.ts";
+import { type InstantLike, instantOf } from "../util/instant.ts";
+import { logger } from "../util/log.ts";
+import { isPromise } from "../util/realm.ts";
+import { uuidv7 } from "../util/uuid.ts";
+import { requireName } from "../util/validation.ts";
+import {
+  ambient,
+  type Cause,
+  correlationOf,
+  NO_SCOPE,
+  runWithCause,
+  type ScopeValues,
+  suppressionOf,
+} from "./ambient.ts";
+
+const log = logger(["firing"]);
+// A larger payload is probably a copy of a whole object.
+const LARGE_PAYLOAD = 64 * 1024;
+
+/** An event that the outbox declares, with its payload as JSON text. */
+export interface Encoded {
+  readonly definition: AnyEventDefinition;
+  readonly payload: string;
+  /** Empty if the event is suppressed. */
+  readonly receivers: readonly Receiver[];
+  readonly scopeValues: ScopeValues;
+  readonly suppressedReason: string | null;
+}
+
+/** What the call of `fire` adds to an event's row. */
+interface FireDetails {
+  readonly cause: Cause | undefined;
+  readonly dedupeKey: string | undefined;
+  readonly occurredAt: InstantLike | undefined;
+}
+
+/** A validated event, ready to be written. */
+export interface Prepared {
+  readonly receivers: readonly Receiver[];
+  readonly row: NewEvent;
+  /** The payload as a relay would decode it. Set only if needed during the fire. */
+  readonly decoded: unknown;
+  /** Whether it has any delivery. */
+  isOwed: boolean;
+}
+
+/** Returns null for an event that a surrounding block discards. */
+export function encodeEvent(core: Core, event: EventInstance): Encoded | null {
+  const definition = declaredIn(core, event);
+  const scopeValues = ambient()?.scope ?? NO_SCOPE;
+  const suppression = suppressionOf(scopeValues, definition.name);
+  if (suppression && !suppression.record) return null;
+  const payload = encodePayload(definition.name, event.payload, core.settings.payload);
+  warnIfLarge(definition.name, payload);
+  const receivers = suppression ? [] : core.registry.receiversOf(definition.name);
+  return { definition, payload, receivers, scopeValues, suppressedReason: suppression?.reason ?? null };
+}
+
+/**
+ * Decodes a payload as a relay would. This rejects undecodable payloads before they are stored, and gives callbacks
+ * during the fire the same value that durable receivers get. Returns a promise only if the schema does.
+ *
+ * @throws {PayloadRefused} when it does not fit the event's schema
+ */
+export function decodeForFire({ definition, payload }: Encoded): unknown {
+  const refuse = (error: unknown): never => {
+    if (!(error instanceof PayloadUndecodable)) throw error;
+    const { path, shownPath, reason, issues } = error;
+    throw Object.assign(new PayloadRefused(definition.name, shownPath, reason, issues), { path });
+  };
+  try {
+    const decoded = decodePayload(definition, payload, definition.version);
+    return isPromise(decoded) ? decoded.catch(refuse) : decoded;
+  } catch (error) {
+    return refuse(error);
+  }
+}
+
+/** Builds the event's row. */
+export function prepare(
+  core: Core,
+  { definition, payload, receivers, scopeValues, suppressedReason }: Encoded,
+  decoded: unknown,
+  { cause, dedupeKey, occurredAt }: FireDetails,
+): Prepared {
+  requireUsefulDedupeKey(definition, dedupeKey);
+  const row: NewEvent = {
+    id: uuidv7(),
+    name: definition.name,
+    version: definition.version,
+    key: keyOf(definition, decoded),
+    topic: definition.topic ?? null,
+    payload,
+    occurredAt: occurredAt === undefined ? null : instantOf(occurredAt, "occurredAt"),
+    actor: scopeValues.actor ?? null,
+    actorLabel: scopeValues.actorLabel ?? null,
+    scope: encodeFacts(scopeValues),
+    correlationId: correlationOf(cause, scopeValues) ?? null,
+    causationId: cause?.eventId ?? null,
+    trace: traceOf(core, cause),
+    dedupeKey: dedupeKey ?? null,
+    suppressedReason,
+    retentionSeconds: definition.retention.retentionSeconds,
+    deleteWhen: definition.retention.deleteWhen,
+  };
+  return { receivers, row, decoded, isOwed: false };
+}
+
+function warnIfLarge(eventName: string, payload: string): void {
+  if (payload.length <= LARGE_PAYLOAD) return;
+  log.warn("{event} was fired with a payload of {characters} characters: fire a fact, not a copy of the object", {
+    event: eventName,
+    characters: payload.length,
+  });
+}
+
+function traceOf({ traceContext }: Core, cause: Cause | undefined): string | null {
+  if (traceContext === undefined) return null;
+  // `openTelemetry()` reads the cause from the async context, which a callback that calls `fire(ctx)` may have lost.
+  return cause?.trace === undefined ? traceContext() : runWithCause(cause, traceContext);
+}
+
+function encodeFacts(scopeValues: ScopeValues): string | null {
+  if (scopeValues === NO_SCOPE || Object.keys(scopeValues.facts).length === 0) return null;
+  return JSON.stringify(scopeValues.facts);
+}
+
+function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
+  const definition = event?.definition;
+  if (typeof definition !== "function") {
+    throw new TypeError(
+      "Cannot fire: expected what a declared event returns for a payload, such as OrderPlaced({ ... })",
+    );
+  }
+  if (core.registry.events.get(definition.name) !== definition) {
+    const advice = core.registry.events.has(definition.name)
+      ? `it has another declaration of that name, so declare the event once and import it. ${RELOAD_ADVICE}`
+      : "list all of its receivers here, as in the relay, because a receiver gets only the events of processes that " +
+        "list it. Only if no process has a receiver for it, list it in events";
+    throw new TypeError(`Cannot fire "${definition.name}": this outbox does not declare it; ${advice}`);
+  }
+  return definition;
+}
+
+/** Whether firing this event runs code that reads its payload. */
+export function needsDecoding(definition: AnyEventDefinition, receivers: readonly Receiver[]): boolean {
+  return definition.schema !== undefined || definition.key !== undefined ||
+    receivers.some(({ policy }) =>
+      policy.mode !== "durable" || policy.targets !== undefined || typeof policy.due === "function"
+    );
+}
+
+function requireUsefulDedupeKey(definition: AnyEventDefinition, dedupeKey: string | undefined): void {
+  if (dedupeKey === undefined) return;
+  requireName(dedupeKey, `fire "${definition.name}"`, "dedupeKey");
+  if (definition.retention.deleteWhen === null) return;
+  throw new TypeError(
+    `Cannot fire "${definition.name}" with a dedupeKey: its rows go once they are ${definition.retention.deleteWhen}, ` +
+      `and the key with them; give it a retention that is a time`,
+  );
+}
+
+/** The key that the declaration derives from a payload, if it declares one. */
+export function keyOf(definition: AnyEventDefinition, decoded: unknown): string | null {
+  if (definition.key === undefined) return null;
+  try {
+    const key = definition.key(decoded);
+    requireName(key, `fire "${definition.name}"`, "its key");
+    return key;
+  } catch (error) {
+    throw explainFrozenPayload(error, decoded);
+  }
+}
