@@ -1,0 +1,356 @@
+/** `fireSync` on one synchronous driver. */
+import assert from "node:assert/strict";
+import type { DatabaseSync } from "node:sqlite";
+import { describe, it } from "node:test";
+import {
+  attributed,
+  createOutbox,
+  type CreateOutboxOptions,
+  drainOutbox,
+  DuplicateEvent,
+  event,
+  type EventInstance,
+  fire,
+  type FireOptions,
+  joinTransaction,
+  MigrationsMissing,
+  PayloadRefused,
+  type Receiver,
+  receiver,
+  suppressed,
+} from "@owed/outbox";
+import { fireSync, sqliteStorage } from "@owed/outbox/sqlite";
+import { z } from "zod";
+import { temporaryFile } from "../../support/databases.ts";
+import { backgroundWork, startRelay } from "../../support/relay.ts";
+import { turn, waitFor } from "../../support/wait_for.ts";
+import { recordLogs } from "../outbox/logs.ts";
+import type { BuiltinDriver } from "../storage/open_builtin_sqlite.ts";
+
+const schema = z.object({ id: z.number() });
+const Placed = event("orders.placed", { schema, key: ({ id }) => `order-${id % 7}` });
+const Shipped = event<{ id: number }>("orders.shipped");
+const mail = receiver(Placed, "mail", () => {});
+const NOTHING = { orders: 0, events: 0, deliveries: 0 };
+
+function transaction<R>(db: DatabaseSync, work: () => R): R {
+  db.exec("begin");
+  try {
+    const result = work();
+    db.exec("commit");
+    return result;
+  } finally {
+    if (db.isTransaction ?? Reflect.get(db, "inTransaction")) db.exec("rollback");
+  }
+}
+
+function refusing(operation: string): string {
+  return `create trigger "${operation}" before ${operation} begin select raise(abort, 'refused: ${operation}'); end`;
+}
+
+/** An application with its own connection, which has no busy timeout. */
+async function givenApplication(
+  { connect }: BuiltinDriver,
+  receivers: readonly Receiver[],
+  { migrates = true, ...options }: Partial<CreateOutboxOptions> & { migrates?: boolean } = {},
+) {
+  const stack = new AsyncDisposableStack();
+  const { path } = stack.use(temporaryFile());
+  const open = () => {
+    const db = connect(path);
+    db.exec("pragma journal_mode = wal; pragma synchronous = off; pragma busy_timeout = 0");
+    return db;
+  };
+  const db = stack.adopt(open(), (db) => db.close());
+  db.exec("create table orders (id, mails default 0)");
+  const outbox = stack.use(createOutbox({ storage: sqliteStorage(open), receivers, ...options }));
+  if (migrates) await outbox.storage.migrate();
+  const count = (table: string) => Number(db.prepare(`select count(*) as n from ${table}`).get()!.n);
+  return {
+    db,
+    path,
+    open,
+    outbox,
+    count,
+    stored: () => ({ orders: count("orders"), events: count("owed_events"), deliveries: count("owed_deliveries") }),
+    /** Writes an order and fires, in one transaction. */
+    place: (fired: EventInstance, options?: FireOptions) =>
+      transaction(db, () => {
+        db.prepare("insert into orders (id) values (?)").run((fired.payload as { id: number }).id);
+        return fireSync(outbox, db, fired, options);
+      }),
+    [Symbol.asyncDispose]: () => stack.disposeAsync(),
+  };
+}
+
+export function fireSyncSuite(driver: BuiltinDriver): void {
+  const given = (...args: [Receiver[], Parameters<typeof givenApplication>[2]?]) => givenApplication(driver, ...args);
+
+  describe(`fireSync on ${driver.name}`, () => {
+    it("stores the same rows as fire", async () => {
+      const receivers = [
+        mail,
+        receiver(Placed, "ordered", () => {}, { ordered: true, maxAttempts: 9 }),
+        receiver(Placed, "later", () => {}, { due: { hours: 1 } }),
+        receiver(Placed, "dated", () => {}, { due: ({ id }) => new Date(Date.UTC(2100, 0, id)) }),
+        receiver(Placed, "partners", () => {}, { targets: ({ id }) => [`a${id}`, "b", "b"] }),
+        receiver(Placed, "nobody", () => {}, { targets: () => [] }),
+        receiver(Placed, "cache", () => {}, { mode: "on-commit" }),
+      ];
+      await using app = await given(receivers, { traceContext: () => ({ traceparent: "00-trace" }) });
+      const options = { occurredAt: new Date(86_400_000), serialize: true };
+      const ids = await attributed({ actor: "user:1", correlationId: "c", facts: { ip: "::1" } }, async () => [
+        app.place(Placed({ id: 3 }), options),
+        await app.outbox.transaction((tx) => fire(tx, Placed({ id: 3 }), options)),
+      ]);
+      const [sync, async] = ids.map((id) => {
+        const { id: _, recorded_at: __, ...row } = app.db.prepare("select * from owed_events where id = ?").get(id)!;
+        const deliveries = app.db.prepare(`
+          select receiver_key, target, max_attempts, order_key,
+            case receiver_key when 'later' then due_at - owed_since else due_at end as due
+          from owed_deliveries where event_id = ? order by id`).all(id);
+        return { row, deliveries };
+      });
+      assert.deepEqual(sync, async);
+      assert.deepEqual([sync!.row.key, sync!.row.actor], ["order-3", "user:1"]);
+      assert.deepEqual(sync!.deliveries.map(({ target }) => target), ["", "", "", "", "a3", "b"]);
+      assert.equal(sync!.deliveries[2]!.due, 3_600_000_000);
+    });
+
+    it("rolls back with its transaction or savepoint", async () => {
+      await using app = await given([mail]);
+      app.db.exec("begin");
+      fireSync(app.outbox, app.db, Placed({ id: 1 }));
+      app.db.exec("rollback; begin; savepoint attempt");
+      fireSync(app.outbox, app.db, Placed({ id: 2 }));
+      app.db.exec("rollback to attempt; commit");
+      assert.deepEqual(app.stored(), NOTHING);
+    });
+
+    it("throws for a bad payload, a duplicate, an unknown option and an aborted signal", async () => {
+      await using app = await given([mail]);
+      const id = app.place(Placed({ id: 1 }), { dedupeKey: "k" });
+      assert.throws(() => app.place(Placed({ id: "2" as never })), PayloadRefused);
+      assert.throws(
+        () => app.place(Placed({ id: 2 }), { dedupeKey: "k" }),
+        (error) => error instanceof DuplicateEvent && error.existingId === id,
+      );
+      assert.throws(() => app.place(Placed({ id: 2 }), { dedupKey: "k" } as never), /dedupKey/);
+      assert.throws(() => app.place(Placed({ id: 2 }), { signal: AbortSignal.abort(new Error("late")) }), /late/);
+      assert.throws(() => app.place(Shipped({ id: 2 })), /does not declare it/);
+      assert.equal(app.place(Placed({ id: 3 }), { dedupeKey: "k", onDuplicate: "ignore" }), id);
+      assert.deepEqual(app.stored(), { orders: 2, events: 1, deliveries: 1 });
+    });
+
+    it("suppresses events, also those that have an inline receiver", async () => {
+      await using app = await given([mail, receiver(Placed, "check", () => {}, { mode: "inline" })]);
+      assert.equal(suppressed({ reason: "import", record: false }, () => app.place(Placed({ id: 1 }))), null);
+      assert.match(suppressed({ reason: "import" }, () => app.place(Placed({ id: 2 })))!, /^[\da-f-]{36}$/);
+      assert.deepEqual(app.stored(), { orders: 2, events: 1, deliveries: 0 });
+    });
+
+    for (const options of [{ mode: "on-commit" }, { eager: true }] as const) {
+      it(`runs a receiver with ${JSON.stringify(options)} after the commit, and never after a rollback`, async () => {
+        const seen: number[] = [];
+        await using app = await given([receiver(Placed, "note", ({ id }) => void seen.push(id), options)]);
+        app.db.exec("begin");
+        fireSync(app.outbox, app.db, Placed({ id: 1 }));
+        app.db.exec("rollback; begin; savepoint attempt");
+        fireSync(app.outbox, app.db, Placed({ id: 2 }));
+        app.db.exec("rollback to attempt");
+        fireSync(app.outbox, app.db, Placed({ id: 3 }));
+        app.db.exec("commit");
+        assert.deepEqual(seen, []);
+        await waitFor(() => seen.length > 0, { what: "the receiver" });
+        await backgroundWork(app.outbox);
+        assert.deepEqual(seen, [3]);
+      });
+    }
+
+    it("records the cause in a receiver, on the application's connection or the outbox's", async () => {
+      await using app = await given([
+        receiver(Placed, "own", ({ id }) => void app.place(Shipped({ id }))),
+        receiver(Placed, "outbox", async ({ id }, ctx) => {
+          fireSync(app.outbox, (await ctx.transaction()).client, Shipped({ id }));
+        }),
+      ], { events: [Shipped] });
+      const id = app.place(Placed({ id: 1 }));
+      assert.deepEqual(await drainOutbox(app.outbox), { succeeded: 2 });
+      const events = await app.outbox.storage.findEvents({});
+      assert.deepEqual(events.map(({ causationId }) => causationId), [null, id, id]);
+    });
+
+    it("warns of fields that the schema drops", async () => {
+      const Loose = event("orders.loose", { schema });
+      await using app = await given([], { events: [Loose] });
+      const logs = await recordLogs();
+      app.place(Loose({ id: 1, secret: "" } as never));
+      await waitFor(() => /drops: secret/.test(logs.everything), { what: "the warning" });
+    });
+
+    describe("refuses, before it writes,", () => {
+      const failing = () => Promise.reject(new Error("must not become an unhandled rejection"));
+      const Checked = event("orders.checked", { schema: schema.refine(() => Promise.resolve(false)) });
+      const query = { then: () => assert.fail("The query must not start") } as never;
+      const cases: [string, Receiver, RegExp][] = [
+        ["an inline receiver", receiver(Placed, "r", () => {}, { mode: "inline" }), /receiver "r" is inline/],
+        ["an asynchronous schema", receiver(Checked, "r", () => {}), /its schema is asynchronous/],
+        ["asynchronous targets", receiver(Placed, "r", () => {}, { targets: failing }), /targets of receiver "r" is a/],
+        ["an asynchronous due", receiver(Placed, "r", () => {}, { due: failing }), /due of receiver "r" is a/],
+        ["targets that return a query", receiver(Placed, "r", () => {}, { targets: () => query }), /with \.all\(\)/],
+      ];
+      for (const [what, listener, message] of cases) {
+        it(what, async () => {
+          await using app = await given([listener]);
+          const fired = (what.includes("schema") ? Checked : Placed)({ id: 1 });
+          transaction(app.db, () => assert.throws(() => fireSync(app.outbox, app.db, fired), message));
+          await turn();
+          assert.deepEqual(app.stored(), NOTHING);
+        });
+      }
+
+      it("a connection without a transaction, and any other value", async () => {
+        await using app = await given([mail]);
+        for (const trx of [app.db, {}, undefined]) {
+          assert.throws(() => fireSync(app.outbox, trx, Placed({ id: 1 })), /inside db.transaction\(\)/);
+        }
+        assert.deepEqual(app.stored(), NOTHING);
+      });
+
+      it("another file, and a database in memory", async () => {
+        await using app = await given([mail]);
+        await using other = await given([mail]);
+        transaction(other.db, () => {
+          assert.throws(() => fireSync(app.outbox, other.db, Placed({ id: 1 })), /open the same file for both/);
+        });
+        assert.deepEqual([app.stored(), other.stored()], [NOTHING, NOTHING]);
+        await using outbox = createOutbox({
+          storage: sqliteStorage(() => driver.connect(":memory:")),
+          receivers: [mail],
+        });
+        const db = driver.connect(":memory:");
+        assert.throws(() => transaction(db, () => fireSync(outbox, db, Placed({ id: 1 }))), /a temporary one/);
+        db.close();
+      });
+
+      it("a wrapped storage, and a closed outbox", async () => {
+        await using app = await given([mail]);
+        const wrapped = createOutbox({ storage: new Proxy(app.outbox.storage, {}), receivers: [mail] });
+        assert.throws(() => transaction(app.db, () => fireSync(wrapped, app.db, Placed({ id: 1 }))), /a wrapper/);
+        await app.outbox.close();
+        assert.throws(() => app.place(Placed({ id: 1 })), /it was closed/);
+        assert.deepEqual(app.stored(), NOTHING);
+      });
+    });
+
+    for (const option of ["targets", "due"]) {
+      it(`explains the error of ${option} that changes the payload`, async () => {
+        const change = (payload: { id: number }) => void payload.id++;
+        await using app = await given([receiver(Placed, "r", () => {}, { [option]: change })]);
+        assert.throws(() => app.place(Placed({ id: 1 })), /the payload is frozen/);
+      });
+    }
+
+    it("names the file if its first use finds no tables, and leaves the transaction usable", async () => {
+      await using app = await given([mail], { migrates: false });
+      transaction(app.db, () => {
+        app.db.exec("insert into orders (id) values (1)");
+        assert.throws(
+          () => fireSync(app.outbox, app.db, Placed({ id: 1 })),
+          (error) => error instanceof MigrationsMissing && error.message.includes(app.path),
+        );
+      });
+      assert.equal(app.count("orders"), 1);
+    });
+
+    it("reports another connection's lock, and leaves the transaction usable", async () => {
+      await using app = await given([mail]);
+      const other = app.open();
+      other.exec("begin immediate");
+      transaction(app.db, () => {
+        assert.throws(() => fireSync(app.outbox, app.db, Placed({ id: 1 })), { code: "SQLITE_BUSY" });
+        other.close();
+        fireSync(app.outbox, app.db, Placed({ id: 1 }));
+      });
+      assert.deepEqual(app.stored(), { orders: 0, events: 1, deliveries: 1 });
+    });
+
+    it("deletes an event whose deliveries were refused, since the caller may commit", async () => {
+      await using app = await given([mail, receiver(Shipped, "track", () => {})]);
+      app.db.exec(refusing("insert on owed_deliveries"));
+      const unawaited = transaction(app.db, () => {
+        app.db.exec("insert into orders (id) values (1)");
+        for (const options of [{}, { dedupeKey: "k" }]) {
+          assert.throws(() => fireSync(app.outbox, app.db, Placed({ id: 1 }), options), /refused: insert/);
+        }
+        return fire(joinTransaction(app.outbox, app.db), Shipped({ id: 1 }));
+      });
+      await assert.rejects(unawaited, /refused: insert/);
+      assert.deepEqual(app.stored(), { ...NOTHING, orders: 1 });
+    });
+
+    it("rolls the transaction back if it cannot delete that event", async () => {
+      await using app = await given([mail]);
+      app.db.exec(`${refusing("insert on owed_deliveries")}; ${refusing("delete on owed_events")}`);
+      const work = () => {
+        app.db.exec("insert into orders (id) values (1)");
+        assert.throws(() => fireSync(app.outbox, app.db, Placed({ id: 1 })), /refused: insert/);
+      };
+      assert.throws(() => transaction(app.db, work), /no transaction is active/);
+      assert.deepEqual(app.stored(), NOTHING);
+    });
+
+    it("is named by the errors of fire in a synchronous transaction", async () => {
+      await using app = await given([mail]);
+      const advice = /call fireSync\(outbox, db, event\).* See docs\/guides\/sqlite.md/;
+      await assert.rejects(
+        transaction(app.db, () => fire(joinTransaction(app.outbox, app.db), Placed({ id: 1 }))),
+        advice,
+      );
+      assert.throws(() => joinTransaction(app.outbox, app.db), advice);
+      assert.deepEqual(app.stored(), NOTHING);
+    });
+
+    it("never meets the lock of a relay in the same process", async () => {
+      const ORDERS = 1000;
+      const COUNT_MAIL = "update orders set mails = mails + 1 where id = ?";
+      await using app = await given([
+        receiver(Placed, "at-least-once", async ({ id }) => {
+          await turn();
+          app.db.prepare(COUNT_MAIL).run(id);
+        }, { ordered: true }),
+        receiver(Placed, "exactly-once", async ({ id }, ctx) => {
+          await turn();
+          ((await ctx.transaction()).client as DatabaseSync).prepare(COUNT_MAIL).run(id);
+        }),
+      ]);
+      app.db.exec("create index by_id on orders (id)");
+      await using _relay = await startRelay(app.outbox);
+      for (let id = 0; id < ORDERS; id++) {
+        app.place(Placed({ id }));
+        await (id % 3 === 0 ? turn() : null);
+      }
+      await waitFor(() => app.count("owed_deliveries where completed_at is null") === 0, { what: "every delivery" });
+      assert.equal(app.count("orders where mails = 2"), ORDERS);
+      assert.equal(app.count("owed_deliveries where status = 'succeeded' and attempts = 1"), 2 * ORDERS);
+    });
+  });
+}
+
+/** The refusal of a transaction whose driver is not the storage's. */
+export function mixedDriversSuite(first: BuiltinDriver, second: BuiltinDriver, { refusesFire = false } = {}): void {
+  for (const [own, other] of [[first, second], [second, first]] as const) {
+    it(`fireSync refuses a transaction of ${other.name} for an outbox on ${own.name}`, async () => {
+      await using app = await givenApplication(own, [mail]);
+      const db = other.connect(app.path);
+      const refusal = new RegExp(`it uses ${other.name} and the outbox uses ${own.name}`);
+      db.exec("begin");
+      assert.throws(() => fireSync(app.outbox, db, Placed({ id: 1 })), refusal);
+      if (refusesFire) assert.throws(() => joinTransaction(app.outbox, db), refusal);
+      else await fire(joinTransaction(app.outbox, db), Placed({ id: 1 }));
+      db.exec("commit");
+      assert.equal(app.count("owed_events"), refusesFire ? 0 : 1);
+      db.close();
+    });
+  }
+}
