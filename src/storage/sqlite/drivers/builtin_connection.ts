@@ -37,6 +37,9 @@ interface CachedStatement {
 /** Savepoint names vary, so the cache needs a bound. */
 const MAX_CACHED_STATEMENTS = 256;
 
+/** `better-sqlite3` throws this before it runs the statement. */
+const BUSY_ITERATING = /^This database connection is busy executing a query/;
+
 /** Result codes that the backend acts on. Messages identify them because Deno omits the number from some errors. */
 const CODES: readonly { number: number; code: string; text: RegExp }[] = [
   { number: 5, code: "SQLITE_BUSY", text: /^database is locked/ },
@@ -55,14 +58,23 @@ export function withErrorCode<R>(call: () => R): R {
   try {
     return call();
   } catch (error) {
-    if (!codeOf(error).includes("SQLITE_")) throw error;
-    // `node:sqlite` calls the number `errcode`, and `bun:sqlite` calls it `errno`.
-    const { errno, errcode = errno } = error as { errno?: number; errcode?: number };
-    const message = messageOf(error);
-    // The low byte of an extended result code is the primary code.
-    const known = CODES.find(({ number, text }) => errcode ? (errcode & 0xff) === number : text.test(message));
-    throw known ? Object.assign(new Error(message, { cause: error }), { code: known.code }) : error;
+    const code = primaryCodeOf(error);
+    throw code ? Object.assign(new Error(messageOf(error), { cause: error }), { code }) : error;
   }
+}
+
+/** Undefined unless it is one of `CODES`. */
+function primaryCodeOf(error: unknown): string | undefined {
+  const [name, message] = [codeOf(error), messageOf(error)];
+  // `better-sqlite3` checks this itself, and throws a TypeError.
+  if (message === "Cannot open database because the directory does not exist") return "SQLITE_CANTOPEN";
+  if (!name.includes("SQLITE_")) return undefined;
+  // `node:sqlite` calls the number `errcode`, and `bun:sqlite` calls it `errno`.
+  const { errno, errcode = errno } = error as { errno?: number; errcode?: number };
+  // The low byte of an extended result code is the primary code.
+  if (errcode) return CODES.find(({ number }) => (errcode & 0xff) === number)?.code;
+  // `better-sqlite3` gives only the extended code's name, such as SQLITE_BUSY_SNAPSHOT.
+  return (CODES.find(({ code }) => name.startsWith(code)) ?? CODES.find(({ text }) => text.test(message)))?.code;
 }
 
 /** Recognises a connection by its shape. */
@@ -106,7 +118,7 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
   }
 
   all({ sql, args }: Statement): Row[] {
-    return withErrorCode(() => {
+    return this.#call(() => {
       const { native, bind, needsRun } = this.#prepare(sql);
       if (!needsRun) return native.all(...bind(args));
       native.run(...bind(args));
@@ -115,26 +127,45 @@ export class BuiltinConnection<Db extends SqliteDatabase> {
   }
 
   change({ sql, args }: Statement): number {
-    return withErrorCode(() => {
+    return this.#call(() => {
       const { native, bind } = this.#prepare(sql);
       return Number(native.run(...bind(args)).changes);
     });
   }
 
   exec(sql: string): void {
-    withErrorCode(() => this.db.exec(sql));
+    this.#call(() => this.db.exec(sql));
   }
 
   /** Rolls back if a transaction is open. Never throws. */
   rollback(): void {
     try {
-      if (this.inTransaction) this.db.exec("rollback");
+      if (this.inTransaction) this.exec("rollback");
     } catch { /* the next BEGIN reports a connection that is unusable */ }
   }
 
   close(): void {
     this.#clearStatements();
     this.db.close();
+  }
+
+  /**
+   * While the application has an unfinished iterator, `better-sqlite3` refuses writes that the other drivers run. That
+   * includes `rollback to`, so a failed savepoint's work could commit. Its unsafe mode lifts the restriction.
+   */
+  #call<R>(call: () => R): R {
+    try {
+      return withErrorCode(call);
+    } catch (error) {
+      if (this.driver !== "better-sqlite3" || !BUSY_ITERATING.test(messageOf(error))) throw error;
+    }
+    const db = this.db as Db & { unsafeMode(enabled: boolean): unknown };
+    db.unsafeMode(true);
+    try {
+      return withErrorCode(call);
+    } finally {
+      db.unsafeMode(false);
+    }
   }
 
   #prepare(sql: string): CachedStatement {

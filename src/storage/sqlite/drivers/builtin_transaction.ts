@@ -14,6 +14,8 @@ const RETURNS_HANDLE: ReadonlySet<PropertyKey> = new Set([
   Symbol.iterator,
   "createTagStore",
 ]);
+/** In `better-sqlite3`, these lead from an iterator to its statement, and from a statement to the connection. */
+const PARENTS: ReadonlySet<PropertyKey> = new Set(["statement", "database"]);
 const CLOSES: ReadonlySet<PropertyKey> = new Set(["close", Symbol.dispose]);
 
 /**
@@ -27,7 +29,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   readonly #iterators: Iterator<unknown>[] = [];
   #hasEnded = false;
   #isDetached = false;
-  /** How many calls of Bun's `db.transaction(fn)` are running. */
+  /** How many calls of the driver's `db.transaction(fn)` are running. */
   #nativeSavepoints = 0;
 
   constructor(connection: BuiltinConnection<Db>, onRollback?: () => void) {
@@ -95,11 +97,14 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
    */
   #guard<T extends object>(object: T, state: GuardState): T {
     const isConnection = object as object === this.handle;
-    const proxy: T = new Proxy(object, {
-      get: (target, property) => {
-        const value: unknown = Reflect.get(target, property, target);
+    const hasParent = !isConnection && this.#connection.driver === "better-sqlite3";
+    // The parent is a frozen property, for which a proxy of the object itself may not return another value.
+    const proxy: T = new Proxy(hasParent ? Object.create(object) : object, {
+      get: (_, property) => {
+        const value: unknown = Reflect.get(object, property, object);
+        if (hasParent && PARENTS.has(property) && value) return this.#guard(value, state);
         if (typeof value !== "function" || property === "constructor") return value;
-        if (!isConnection && (CLOSES.has(property) || property === "finalize")) return value.bind(target);
+        if (!isConnection && (CLOSES.has(property) || property === "finalize")) return value.bind(object);
         return (...args: unknown[]): unknown => {
           this.#requireUsable(state);
           if (isConnection && CLOSES.has(property)) {
@@ -110,12 +115,12 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
           else if (Array.isArray(args[0]) && "raw" in args[0]) inspect(args[0].join("?"), state);
           let result: object;
           try {
-            result = Reflect.apply(value, target, args);
+            result = Reflect.apply(value, object, args);
           } catch (error) {
             if (this.#nativeSavepoints === 0) state.failed?.(error);
             throw error;
           }
-          if (result === target) return proxy;
+          if (result === object) return proxy;
           if (isConnection && property === "transaction") return this.#guardNested(result as Callback, state);
           if (!RETURNS_HANDLE.has(property)) return result;
           if ("next" in result) this.#iterators.push(result as Iterator<unknown>);
@@ -126,7 +131,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
     return proxy;
   }
 
-  /** Wraps the result of Bun's `db.transaction(fn)`. It runs in a savepoint here, which undoes its own failures. */
+  /** Wraps the result of the driver's `db.transaction(fn)`. It runs in a savepoint here, which undoes its own failures. */
   #guardNested(nested: Callback, state: GuardState): Callback {
     const run: Callback = (...args) => {
       this.#requireUsable(state);
