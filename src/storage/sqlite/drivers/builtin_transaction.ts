@@ -3,6 +3,7 @@ import { type GuardState, inspect } from "../../shared/guard.ts";
 import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts";
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";
+import { warnOfUnenforcedKeys } from "./foreign_key_warning.ts";
 
 /** Connection methods whose first argument is SQL. */
 const TAKES_SQL: ReadonlySet<PropertyKey> = new Set(["exec", "run", "prepare", "query"]);
@@ -29,6 +30,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   readonly #iterators: Iterator<unknown>[] = [];
   #hasEnded = false;
   #isDetached = false;
+  #hasCheckedKeys = false;
   /** How many calls of the driver's `db.transaction(fn)` are running. */
   #nativeSavepoints = 0;
 
@@ -106,6 +108,10 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
         if (typeof value !== "function" || property === "constructor") return value;
         if (!isConnection && (CLOSES.has(property) || property === "finalize")) return value.bind(object);
         return (...args: unknown[]): unknown => {
+          if (!this.#hasCheckedKeys && this.isOpen) {
+            this.#hasCheckedKeys = true;
+            warnOfUnenforcedKeys(this.#connection);
+          }
           this.#requireUsable(state);
           if (isConnection && CLOSES.has(property)) {
             throw new TypeError("Cannot close this connection: the outbox owns it; close the outbox");
