@@ -1,6 +1,7 @@
 # At most three pull requests a month. These are updated by hand, and `deno task test:newest` tries their new releases:
 # - The root package.json, because deno.lock and bun.lock must both change with it.
 # - The ORMs, because a pull request does not run their tests.
+# - better-sqlite3, so that it adds no pull request.
 # - Deno, because Dependabot cannot change its version in the root Dockerfile's ARG or in the publish workflow.
 version: 2
 

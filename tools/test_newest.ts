@@ -50,6 +50,8 @@ const GUARD_TESTS: readonly string[] = [
   "core/storage/pglite",
   "core/storage/sqlite/application_writes",
   "core/storage/sqlite/turso_serverless",
+  "better_sqlite3/driver",
+  "better_sqlite3/storage",
   "postgres/adapters/late_fire",
   "postgres/compatibility/connection_settings",
   "postgres/firing/driver_savepoints",
@@ -84,7 +86,7 @@ const deno = join(copy, "tools/node_modules/.bin/deno");
 
 try {
   copyWithoutLockfiles();
-  for (const folder of ["tools", ".", ORMS]) installNewest(join(copy, folder));
+  for (const folder of ["tools", "tools/better_sqlite3", ".", ORMS]) installNewest(join(copy, folder));
   requireNewestPrisma();
   const isFullRun = Deno.args.length === 0;
   const tests = isFullRun ? [...GUARD_TESTS, ...ORM_TESTS, ...LIBRARY_TESTS] : Deno.args;

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createOutbox, drainOutbox, event, fire, receiver } from "@owed/outbox";
-import { sqliteStorage } from "@owed/outbox/sqlite";
+import { type SqliteDatabase, sqliteStorage } from "@owed/outbox/sqlite";
 import { withErrorCode } from "../../src/storage/sqlite/drivers/builtin_connection.ts";
 import { builtinDriverTests } from "../suite/storage/builtin_driver.ts";
 import { betterSqlite3 } from "../suite/storage/open_builtin_sqlite.ts";
 import { temporaryFile } from "../support/databases.ts";
 
-// The driver's own types are not installed when this file is checked; types.test.ts uses them.
+// The driver's own types are not installed when this file is checked; types.slow.test.ts uses them.
 // deno-lint-ignore no-explicit-any
-type Database = any;
+type Database = Record<keyof SqliteDatabase | "pragma" | "transaction" | "defaultSafeIntegers", any>;
 
-const connect = (path: string): Database => betterSqlite3.connect(path);
+const connect = (path: string): Database => betterSqlite3.connect(path) as never;
 const notes = (db: Database) => db.prepare("select note from notes order by 1").pluck().all();
 
 const Placed = event<{ id: number }>("orders.placed");

@@ -32,7 +32,8 @@ describe("dependencies", () => {
 
   it("every other version is exact", () => {
     const unpublished = Object.fromEntries(Object.entries(all).filter(([name]) => !(name in dependencies)));
-    const manifests = ["tools/package.json", "bench/peers/package.json"].map((path) => JSON.parse(readText(path)));
+    const manifests = ["tools", "tools/better_sqlite3", "bench/peers"]
+      .map((folder) => JSON.parse(readText(`${folder}/package.json`)));
     const versions = [{ devDependencies: unpublished }, ...manifests].flatMap((each) =>
       Object.entries<string>({ ...each.dependencies, ...each.devDependencies, ...each.optionalDependencies })
     );

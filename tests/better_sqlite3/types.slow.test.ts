@@ -8,9 +8,12 @@ import { installTools } from "../../tools/install.ts";
 const root = fileURLToPath(new URL("../../", import.meta.url));
 
 const USAGE = `import Database from "better-sqlite3";
+import { createOutbox, event, receiver } from "../../mod.ts";
 import { sqliteStorage } from "../../src/storage/sqlite/builtin.ts";
 
-await sqliteStorage(() => new Database("app.db")).transaction(async ({ client }) => {
+const receivers = [receiver(event<null>("orders.placed"), "note", () => {})];
+const outbox = createOutbox({ storage: sqliteStorage(() => new Database("app.db")), receivers });
+await outbox.transaction(async ({ client }) => {
   client satisfies Database.Database;
   // @ts-expect-error: the client is not "any"
   client.query("select 1");
