@@ -15,6 +15,25 @@ export const sqliteMutants: readonly Mutant[] = [
     ["built-in SQLite: nothing runs after a rollback", "if (!this.isOpen) throw transactionEnded();", "", "rolls back"],
     ["built-in SQLite: a veto blocks later writes", "this.#onRollback?.();", "", "caught veto"],
   ]),
+  ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
+    ["SQLite: a failed fire deletes its event", "if (written?.length)", "if (false)", "no event"],
+    ["SQLite: a failed fire that cannot be undone dooms", ".catch(() => tx.doom())", ".catch(() => {})", "rolls the"],
+  ]),
+  ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/firing/fire_sync.test.ts", [
+    [
+      "SQLite: a failed fireSync deletes its event",
+      "if (tx.isOpen) tx.runSync(",
+      "if (false) tx.runSync(",
+      "deletes an",
+    ],
+    ["SQLite: a failed fireSync that cannot be undone dooms", "tx.doom().catch(() => {});", "", "cannot delete"],
+    [
+      "SQLite: a failed fire on a synchronous driver does not yield",
+      "if (tx.isSynchronous)",
+      "if (false)",
+      "deletes an",
+    ],
+  ]),
   ...mutantsOf("src/storage/sqlite/drivers/libsql_local.ts", "tests/core/storage/sqlite/application_writes.test.ts", [
     [
       "libSQL driver: a batch never yields under the lock",
