@@ -1,16 +1,27 @@
 import assert from "node:assert/strict";
 import { cpSync, globSync, realpathSync, rmSync, writeFileSync } from "node:fs";
-import { describe, it } from "node:test";
+import { after, before, describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
-import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { freshDatabase, postgresUrls, temporaryFile } from "../../support/databases.ts";
 import { runtimePath, type StartedProcess, startExecutable, startProcess } from "../../support/processes.ts";
+import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { certifiedDatabase } from "./certified_database.ts";
 import { ormsFolder } from "./fixture.ts";
 
 const SLOW = { timeout: 240_000 };
+const ORDERS = 200;
+
+/** Every fifth order fails at its commit, after the event was fired. An invoice can be written twice. */
+const TABLES = `
+  create table orders (id int primary key);
+  create table invoices (id int);
+  create function refuse() returns trigger language plpgsql as $$ begin raise 'refused'; end $$;
+  create constraint trigger refuse after insert on orders initially deferred
+    for each row when (new.id % 5 = 0) execute function refuse()`;
 
 /** Waits for a process, and shows its output if it fails. */
 export async function assertSucceeds(started: StartedProcess): Promise<void> {
@@ -42,19 +53,32 @@ export function ormGuide(): void {
       await assertSucceeds(startExecutable(runtimePath("deno"), { cwd: ormsFolder, args: ["check", "-q", ...files] }));
     });
 
-    // The contract suite covers Bun.
-    for (const orm of ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm"]) {
-      it(`fires and receives with ${orm} under Deno`, SLOW, async () => {
-        await using database = await freshDatabase();
-        const sql = postgres(database.url, { max: 2 });
-        await using _ = { [Symbol.asyncDispose]: () => sql.end() };
-        await sql.unsafe("create table orders (id int primary key); create table invoices (id int primary key)");
-        await postgresStorage(sql).migrate();
-        const env = { DATABASE_URL: database.url };
-        await assertSucceeds(startProcess("run_guide.ts", { runtime: "deno", cwd: ormsFolder, args: [orm], env }));
-        assert.deepEqual([...await sql`select id from orders join invoices using (id)`], [{ id: 1 }]);
-      });
-    }
+    describe("on a server that demands the application's client certificate", () => {
+      let server: TlsPostgres;
+      before(async () => void (server = await startTlsPostgres(postgresUrls().at(-1)!.version)));
+      after(() => server[Symbol.asyncDispose]());
+
+      // The contract suite covers Bun.
+      for (const orm of ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm", "mikro", "sequelize"]) {
+        it(`delivers exactly what ${orm} commits under load, under Deno`, SLOW, async () => {
+          await using database = await certifiedDatabase(server);
+          const { sql, url, config } = database;
+          await sql.unsafe(TABLES);
+          await postgresStorage(sql).migrate();
+          // Only the programs that print a URL get one, so the others cannot fall back on it.
+          const env = ["drizzle", "prisma"].includes(orm)
+            ? { DATABASE_URL: url } as Record<string, string>
+            : { DATABASE_CONFIG: JSON.stringify(config) };
+          const args = [orm, String(ORDERS)];
+          await assertSucceeds(startProcess("load_guide.ts", { runtime: "deno", cwd: ormsFolder, args, env }));
+          const committed = Array.from({ length: ORDERS }, (_, index) => index + 1).filter((id) => id % 5 !== 0);
+          for (const rows of ["orders", "invoices", "(select (payload::jsonb->>'id')::int as id from owed.events) e"]) {
+            const ids = await sql.unsafe(`select id from ${rows} order by id`).values();
+            assert.deepEqual(ids.flat(), committed, rows);
+          }
+        });
+      }
+    });
 
     it("migrates with drizzle-kit, survives its push, and serves the example", SLOW, async () => {
       await using database = await freshDatabase();

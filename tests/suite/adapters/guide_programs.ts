@@ -1,4 +1,4 @@
-/** The ORM guide prints Drizzle's program, and three lines for each other ORM. This module completes those programs. */
+/** The ORM guide prints Drizzle's program, and a few lines for each other ORM. This module completes them. */
 import assert from "node:assert/strict";
 
 /** What the guide leaves to the reader: the ORM's imports and its own API. */
@@ -7,11 +7,14 @@ interface Rest {
   readonly transaction: string;
   readonly insertOrder: string;
   readonly insertInvoice: string;
+  /** If set, the ORM has no adapter, and the guide prints its fire instead of its setup. */
+  readonly printsFire?: true;
 }
 
-const PG_POOL = `import { Pool } from "pg";
-  const url = process.env.DATABASE_URL!;
-  const pool = new Pool({ connectionString: url });`;
+/** The application's settings, as `pg` takes them. */
+const CONFIG = "const config = JSON.parse(process.env.DATABASE_CONFIG!);";
+const IMPORT_POOL = 'import { Pool } from "pg";';
+const INSERT_WITH_PG = 'trx.query("insert into invoices values ($1)", [id])';
 
 function kysely(dialect: string, pool: string): Rest {
   return {
@@ -26,7 +29,7 @@ function kysely(dialect: string, pool: string): Rest {
 }
 
 const REST: Readonly<Record<string, Rest>> = {
-  "kysely.ts": kysely("PostgresDialect", PG_POOL),
+  "kysely.ts": kysely("PostgresDialect", `${IMPORT_POOL} ${CONFIG} const pool = new Pool(config);`),
   "mysql.ts": kysely(
     "MysqlDialect",
     `import { createPool } from "mysql2";
@@ -37,7 +40,8 @@ const REST: Readonly<Record<string, Rest>> = {
     prelude: `import postgres, { type PostgresTransactionContext } from "@prisma/orm-postgres/runtime";
       import { prismaAdapter } from "@owed/outbox/orm";
       import { contract } from "./contract.ts";
-      ${PG_POOL}`,
+      ${IMPORT_POOL}
+      const url = process.env.DATABASE_URL!;`,
     transaction: "db.transaction(",
     insertOrder: "trx.orm.public.Order.create({ id })",
     insertInvoice: "trx.orm.public.Invoice.create({ id })",
@@ -46,7 +50,8 @@ const REST: Readonly<Record<string, Rest>> = {
     prelude: `import { PrismaPg } from "@prisma/adapter-pg";
       import { prismaAdapter } from "@owed/outbox/orm";
       import { type Prisma, PrismaClient } from "./prisma/client.ts";
-      ${PG_POOL}`,
+      ${IMPORT_POOL}
+      ${CONFIG}`,
     transaction: "db.$transaction(",
     insertOrder: "trx.order.create({ data: { id } })",
     insertInvoice: "trx.invoice.create({ data: { id } })",
@@ -54,7 +59,8 @@ const REST: Readonly<Record<string, Rest>> = {
   "knex.ts": {
     prelude: `import knex, { type Knex } from "knex";
       import { knexAdapter } from "@owed/outbox/orm";
-      ${PG_POOL}`,
+      ${IMPORT_POOL}
+      ${CONFIG}`,
     transaction: "db.transaction(",
     insertOrder: 'trx("orders").insert({ id })',
     insertInvoice: 'trx("invoices").insert({ id })',
@@ -62,12 +68,41 @@ const REST: Readonly<Record<string, Rest>> = {
   "typeorm.ts": {
     prelude: `import { DataSource, type EntityManager } from "typeorm";
       import { typeormAdapter } from "@owed/outbox/orm";
+      import type { PostgresDriver } from "typeorm/driver/postgres/PostgresDriver.js";
+      import type { PgPoolConnection } from "@owed/outbox/postgres";
       import { Invoice, Order } from "../entities.ts";
-      const entities = [Order, Invoice];
-      ${PG_POOL}`,
+      ${CONFIG}
+      const options = { ...config, type: "postgres", username: config.user, entities: [Order, Invoice] };`,
     transaction: "db.transaction(",
     insertOrder: "trx.insert(Order, { id })",
     insertInvoice: "trx.insert(Invoice, { id })",
+  },
+  "mikro.ts": {
+    prelude: `import { EntitySchema, MikroORM } from "@mikro-orm/postgresql";
+      ${CONFIG}
+      const properties = { id: { type: "integer", primary: true, autoincrement: false } } as const;
+      const Order = new EntitySchema<{ id: number }>({ name: "Order", tableName: "orders", properties });
+      const orm = await MikroORM.init({ dbName: config.database, driverOptions: config, entities: [Order] });
+      const storage = postgresStorage(await orm.em.getConnection().getNativeClient());
+      type Trx = import("pg").PoolClient;`,
+    transaction: "orm.em.fork().transactional(",
+    insertOrder: "trx.create(Order, { id })",
+    insertInvoice: INSERT_WITH_PG,
+    printsFire: true,
+  },
+  "sequelize.ts": {
+    prelude: `import { Sequelize } from "sequelize";
+      ${IMPORT_POOL}
+      ${CONFIG}
+      const { user: username, ssl, ...address } = config;
+      const db = new Sequelize({ ...address, username, dialect: "postgres", dialectOptions: { ssl }, logging: false });
+      const Order = db.define("order", {}, { timestamps: false });
+      const storage = postgresStorage((options) => new Pool({ ...config, ...options }));
+      type Trx = import("pg").PoolClient;`,
+    transaction: "db.transaction(",
+    insertOrder: "Order.create({ id }, { transaction: trx })",
+    insertInvoice: INSERT_WITH_PG,
+    printsFire: true,
   },
 };
 
@@ -81,12 +116,16 @@ export function guidePrograms(guide: string): Map<string, string> {
   const blocks = [...guide.matchAll(/^```ts file=(\S+)\n([^]*?)^```$/gm)];
   const files = new Map(blocks.map(([, name, code]) => [name!, code!]));
   for (const [name, rest] of Object.entries(REST)) {
+    const printed = files.get(name)!;
     const edits: [string | RegExp, string][] = [
-      [/^\/\/ Replace these three lines.*\n(.*\n){3}/m, `${rest.prelude}\n${files.get(name)}`],
+      [/^\/\/ Replace these three lines.*\n(.*\n){3}/m, `${rest.prelude}\n${rest.printsFire ? "" : printed}`],
+      // Under load, a transaction can wait longer for a connection than Prisma 7 allows by default.
+      ["new PrismaClient({", "new PrismaClient({ transactionOptions: { maxWait: 60_000, timeout: 60_000 },"],
       ["db.transaction(", rest.transaction],
       ["trx.insert(orders).values({ id })", rest.insertOrder],
       ["trx.insert(invoices).values({ id })", rest.insertInvoice],
     ];
+    if (rest.printsFire) edits.push([/await fire\(.*\n/, printed]);
     files.set(name, edits.reduce((program, [from, to]) => program.replace(from, () => to), files.get("drizzle.ts")!));
   }
   assert.ok(
