@@ -33,10 +33,11 @@ export const orders = sqliteTable("orders", {
   receiptSent: integer("receipt_sent", { mode: "boolean" }).notNull().default(false),
 });`,
   "src/email.ts": `
-export const sendEmail = (_to: string, _subject: string) => new Promise((resolve) => setTimeout(resolve, 2));`,
+import { appendFile } from "node:fs/promises";
+export const sendEmail = (to: string, subject: string) => appendFile("sent.log", subject + " to " + to + "\\n");`,
   // Four concurrent clients. Any failed write ends the process with an error.
   "src/main.js": `
-import { setTimeout } from "node:timers/promises";
+import { takeTime, waitFor } from "${new URL("../../support/wait_for.ts", import.meta.url)}";
 import { openDatabase } from "./db/index.ts";
 import { placeOrder } from "./orders.ts";
 import { outbox } from "./outbox.ts";
@@ -50,10 +51,11 @@ await Promise.all([0, 1, 2, 3].map(async (pause) => {
     placeOrder("ada@example.com");
     client.exec("update visits set count = count + 1");
     if (++placed % ${ORDERS_PER_RUN} === 0) console.log("placed", placed);
-    await (placed % 5 === 0 ? null : setTimeout(pause));
+    await (placed % 5 === 0 ? null : takeTime(pause));
   }
 }));
-while (client.prepare("select 1 from owed_deliveries where completed_at is null").get()) await setTimeout(20);
+const owed = client.prepare("select 1 from owed_deliveries where completed_at is null");
+await waitFor(() => !owed.get(), { what: "every delivery" });
 await outbox.close();`,
 };
 
