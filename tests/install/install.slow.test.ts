@@ -13,6 +13,7 @@ import { readsEnvFiles } from "./env_files.ts";
 import { aliasesOf, commandsOf, definesTheAlias } from "./guide.ts";
 import { packAsJsr, runPublishWorkflow, serveAsJsr } from "./jsr.ts";
 import { ARCHIVE, buildPackage, env, freshClone, newApplication, readme, root, run, workspace } from "./project.ts";
+import { worksWithTypeScript5 } from "./typescript5.ts";
 
 const { version, devDependencies, peerDependencies } = JSON.parse(readText("package.json"));
 const COMMON = [
@@ -111,6 +112,7 @@ describe("installing", { concurrency: 2 }, () => {
     before(() => run(app, "sh", "-ec", `${npmFromSource} ${[...COMMON, ...RECENT_PEERS].join(" ")}`));
     for (const runtime of ["deno", "bun", "node"] as const) worksUnder(runtime, app);
     passesTsc(app, "--module nodenext");
+    worksWithTypeScript5(app);
     definesTheAlias(app, aliasesOf("npm")[0]!);
     definesTheAlias(app, aliasesOf("Deno")[1]!);
   });

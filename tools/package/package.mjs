@@ -48,11 +48,17 @@ try {
 /** The repository's manifest, without what only builds and tests the source. */
 function npmManifest() {
   const { private: _private, scripts: _scripts, devDependencies, ...published } = sourceManifest;
+  const subpaths = Object.entries(entryPoints).filter(([name]) => name !== ".");
   return {
     ...published,
     files: readdirSync(staging).sort(),
     sideEffects: ["./bin/owed.js", "./relay.ts", compiled("./relay.ts")],
     exports: mapValues(entryPoints, compiled),
+    // For `"moduleResolution": "node"`, which ignores `exports`.
+    types: declarations(entryPoints["."]),
+    typesVersions: {
+      "*": Object.fromEntries(subpaths.map(([name, source]) => [name.slice(2), [declarations(source)]])),
+    },
     // A Deno workspace ignores its members' peer dependencies, but installs these.
     devDependencies: mapValues(published.peerDependencies, (_, peer) => devDependencies[peer]),
   };
@@ -80,6 +86,11 @@ function addDenoFiles() {
 /** The path in the package of an entry point's JavaScript. */
 function compiled(source) {
   return source.replace(/^\.\/(.*)\.ts$/, `./${CODE}/$1.js`);
+}
+
+/** The path in the package of an entry point's declarations. */
+function declarations(source) {
+  return compiled(source).replace(/\.js$/, ".d.ts");
 }
 
 function mapValues(record, change) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { npmExports } from "../../../tools/exports.ts";
+import { npmExports, npmTypes } from "../../../tools/exports.ts";
 import { importsOf, packageOf, readText, sourceFiles } from "../../support/source_files.ts";
 
 type Versions = Record<string, string>;
@@ -91,5 +91,10 @@ describe("dependencies", () => {
       { name, version, license, exports },
       'After changing the entry points in deno.json, run "deno task exports"',
     );
+  });
+
+  it("package.json names the types of every entry point for compilers that ignore exports", () => {
+    const { types, typesVersions } = manifest;
+    assert.deepEqual({ types, typesVersions }, npmTypes(deno.exports), 'Run "deno task exports"');
   });
 });
