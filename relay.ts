@@ -14,6 +14,7 @@
  * @module
  */
 import process from "node:process";
+import { isStandardCommand, trackUse } from "./src/cli/entry_point.ts";
 import { exitCodes } from "./src/cli/exit_codes.ts";
 import { main } from "./src/cli/main.ts";
 import type { Outbox } from "./src/core.ts";
@@ -34,8 +35,10 @@ export interface RelayCommandOptions {
   readonly app?: Outbox | ((storage: Storage) => Outbox | Promise<Outbox>) | Readonly<Record<string, Outbox>>;
 }
 
+const runCommand: typeof main = /* @__PURE__ */ trackUse(main);
+
 /**
- * Runs the CLI from your own entry point, for use with `deno compile` or `bun build --compile`. It prints output and
+ * Runs the CLI from your own entry point, for a bundler, `deno compile` or `bun build --compile`. It prints output and
  * handles termination signals, so exit the process when it returns.
  *
  * @param args the command line without the program: `["--port", "0"]`
@@ -50,12 +53,16 @@ export interface RelayCommandOptions {
  * ```
  */
 export function relay(args: readonly string[], options: RelayCommandOptions = {}): Promise<number> {
-  return main(args, options);
+  return runCommand(args, options);
 }
 
-// No top-level await: require() cannot load a module that has one.
+// No top-level await: require() cannot load a module that has one, and the check waits for this module to end.
 if (import.meta.main) {
-  // If the event loop empties first, the command did not finish.
-  process.once("beforeExit", () => process.exitCode = exitCodes.failed);
-  relay(process.argv.slice(2)).then((code) => process.exit(code));
+  const args = process.argv.slice(2);
+  isStandardCommand(import.meta.url, args).then(async (isStandard) => {
+    if (!isStandard) return;
+    // If the event loop empties first, the command did not finish.
+    process.once("beforeExit", () => process.exitCode = exitCodes.failed);
+    process.exit(await main(args));
+  });
 }

@@ -7,9 +7,11 @@ import assert from "node:assert/strict";
 import { cpSync, globSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
-import { build } from "esbuild";
+import { build, type BuildOptions } from "esbuild";
 import { readText } from "../support/source_files.ts";
+import { type Bundler, bundlesTheCommand, runsOnImportAlone } from "./bundles.ts";
 import { buildPackage, freshClone, newApplication, run } from "./project.ts";
+import { worksWithTypeScript5 } from "./typescript5.ts";
 
 /** If an import between declaration files failed, its types would become `any`, and the expected error would vanish. */
 const TYPED_MODULE = `
@@ -36,6 +38,15 @@ describe("the npm package, built from a fresh clone", () => {
     const flags = ["--noEmit", "--declaration", "--strict", "--skipLibCheck", "--module", "nodenext"];
     assert.equal(await run(app, "node", "node_modules/typescript/bin/tsc", ...flags, "typed.ts"), "");
     assert.equal(await run(app, "deno", "check", "typed.ts"), "");
+  });
+
+  worksWithTypeScript5(app);
+
+  describe("in a bundle by esbuild", () => {
+    const options: BuildOptions = { bundle: true, format: "esm", platform: "node", external: ["@libsql/client"] };
+    const esbuild: Bundler = (entry, outfile) => build({ entryPoints: [entry], outfile, ...options });
+    bundlesTheCommand(app, esbuild);
+    runsOnImportAlone(app, esbuild);
   });
 
   it("adds little to the bundle of a module that only declares an event", async () => {

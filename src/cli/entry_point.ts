@@ -1,0 +1,42 @@
+/**
+ * Tells whether the program is the `owed` command itself. `import.meta.main` alone cannot: esbuild and Rolldown leave
+ * it as it is, so it is also true in the bundle of an application that imports `relay`.
+ * @module
+ */
+import type { main } from "./main.ts";
+
+let isInProgram = false;
+let isCalled = false;
+
+/** Wraps the command for `relay`. Mark the call as pure, so that a bundler drops it together with an unused `relay`. */
+export function trackUse(command: typeof main): typeof main {
+  isInProgram = true;
+  return (args, builtIn) => {
+    isCalled = true;
+    return command(args, builtIn);
+  };
+}
+
+/**
+ * Whether relay.ts must start the command, because no other code will.
+ *
+ * @param mainUrl the program's main module, which is relay.ts or a bundle that holds it
+ */
+export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
+  // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
+  // A bundle has no example shop, so the command needs arguments.
+  if (!isInProgram) return args.length > 0;
+  return await exportsRelay(mainUrl) && !isCalled;
+}
+
+/** A bundle has the exports of its entry point. The import settles once the module has run, top-level awaits included. */
+async function exportsRelay(url: string): Promise<boolean> {
+  try {
+    return "relay" in await import(url);
+  } catch {
+    // Either the module threw, and the runtime must get its turn to end the process, or it has no file to import, as
+    // when it came from standard input. Then `import.meta.main` is all that is known.
+    await new Promise((resolve) => setTimeout(resolve));
+    return true;
+  }
+}
