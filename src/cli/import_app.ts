@@ -1,5 +1,5 @@
 import { statSync } from "node:fs";
-import module from "node:module";
+import module, { type ResolveFnOutput, type ResolveHookContext, type ResolveHookSync } from "node:module";
 import process from "node:process";
 
 const EXTENSIONS = [".ts", ".js", "/index.ts", "/index.js"];
@@ -13,7 +13,7 @@ export async function importApp(url: string): Promise<object> {
     module.registerHooks?.({
       resolve(specifier, context, next) {
         try {
-          return next(specifier, context);
+          return findOwnSource(specifier, context, next) ?? next(specifier, context);
         } catch (error) {
           const found = findSource(specifier, context.parentURL);
           if (found === undefined) throw error;
@@ -24,6 +24,21 @@ export async function importApp(url: string): Promise<object> {
     isHooked = true;
   }
   return await import(url);
+}
+
+/**
+ * In a clone, Node runs this command from the source, but resolves the package's name to dist/, which would be a second
+ * copy. Returns the source instead, unless the importer has an installation of its own.
+ */
+function findOwnSource(
+  specifier: string,
+  context: ResolveHookContext,
+  next: Parameters<ResolveHookSync>[2],
+): ResolveFnOutput | undefined {
+  if (!import.meta.url.endsWith(".ts") || !/^@owed\/outbox(\/|$)/.test(specifier)) return undefined;
+  const root = new URL("../../", import.meta.url).href;
+  const found = next(specifier, { ...context, conditions: [...context.conditions, "owed-source"] });
+  return found.url.startsWith(root) && !found.url.includes("/node_modules/", root.length - 1) ? found : undefined;
 }
 
 /** Completes `./db` to `./db.ts` or `./db/index.ts`, and replaces `./db.js` with `./db.ts`. */
