@@ -2,7 +2,7 @@
 import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
 import type { Storage } from "../storage/storage.ts";
 import { INSTALL_ADVICE } from "../util/copies.ts";
-import { warnOfUnloadedUrl } from "./env_files.ts";
+import { warnOfUnreadFiles } from "./env_files.ts";
 import { ModuleLoadError } from "./load_advice.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
@@ -31,7 +31,7 @@ export async function loadModule(load: () => Promise<unknown>, name: string, rem
   try {
     loaded = await load();
   } catch (cause) {
-    warnOfUnloadedUrl();
+    warnOfUnreadFiles();
     const message = `Cannot load the application "${name}": its module does not load`;
     throw remedy === undefined
       ? new ModuleLoadError(message, { cause })
@@ -71,6 +71,7 @@ export async function buildOutbox(make: Function, storage: Storage, name: string
   try {
     made = await make(storage);
   } catch (error) {
+    warnOfUnreadFiles();
     throw new Error(`Cannot use the application "${name}": its function threw`, { cause: error });
   }
   if (Object(made)[Symbol.toStringTag] === "Module") {

@@ -6,6 +6,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import process from "node:process";
+import { shellWord } from "../util/command_line.ts";
 import { mayRead, maySet, readVariable } from "../util/environment.ts";
 import { decodeText } from "./decode_text.ts";
 import { type EnvFile, expandAsBun, expandVariables, parseEnvFile } from "./env_syntax.ts";
@@ -21,9 +22,12 @@ const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 /** The variables that `--env-file` changed, each with the value that it had before. */
 export type LoadedVariables = ReadonlyMap<string, string | undefined>;
 
+let hasNamedFiles = false;
+
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
 export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
-  if (paths.length > 0) return loadNamedFiles(paths);
+  hasNamedFiles = paths.length > 0;
+  if (hasNamedFiles) return loadNamedFiles(paths);
   if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
   return new Map();
 }
@@ -45,6 +49,24 @@ export function warnOfUnloadedUrl(): void {
   printNotice(
     `owed: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
   );
+}
+
+/** Warns, after an application has failed to load, of the environment files whose variables it did not get. */
+export function warnOfUnreadFiles(): void {
+  // A user who has named a file has chosen among them, and the others may be a developer's.
+  const unread = hasNamedFiles ? [] : conventionalFiles().filter(hasUnsetVariable).map(({ path }) => path);
+  const hasUrl = (path: string): boolean => !readVariable("DATABASE_URL") && path === fileNamingDatabase();
+  if (unread.every(hasUrl)) return warnOfUnloadedUrl();
+  unread.reverse(); // the last flag wins
+  printNotice(
+    `owed: warning: variables in ${unread.join(" and ")} are not set; if the application needs them, pass ` +
+      unread.map((path) => `--env-file ${shellWord(path)}`).join(" "),
+  );
+}
+
+/** Whether naming the file would change anything. The runtime or the shell may have loaded it. */
+function hasUnsetVariable({ variables }: ConventionalFile): boolean {
+  return [...variables].some(([name, value]) => maySet(name) && !readVariable(name) && readVariable(name) !== value);
 }
 
 function fileNamingDatabase(): string | undefined {

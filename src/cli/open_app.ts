@@ -35,6 +35,8 @@ export interface App {
   readonly label: string;
   /** Whether the database is migrated automatically. */
   readonly migratesItself: boolean;
+  /** Whether the database is the default file, for lack of `DATABASE_URL`, and did not exist before this command. */
+  readonly isNewDefaultFile: boolean;
   /** An application with its declarations, or direct table access without any. */
   readonly kind: "declared" | "tables";
   /** Present if the application is the example shop. */
@@ -252,6 +254,7 @@ function ownApp(outbox: Outbox, name: string, migratesItself = false): App {
       return labelOf(this.database, outbox);
     },
     migratesItself,
+    isNewDefaultFile: false,
     kind: "declared",
   };
 }
@@ -283,7 +286,9 @@ function placeholderReceiver(key: string): Receiver {
 function appOf(outbox: Outbox, name: string, opened: OpenedStorage, kind: App["kind"]): App {
   const { address: database, migratesItself } = opened;
   const outboxName = nameOf(outbox);
-  return { outbox, outboxName, name, database, label: labelOf(database, outbox), migratesItself, kind };
+  const label = labelOf(database, outbox);
+  const isNewDefaultFile = opened.isDefault && opened.isNew;
+  return { outbox, outboxName, name, database, label, migratesItself, isNewDefaultFile, kind };
 }
 
 /** Outboxes may share a database, so a prompt also names the schema or prefix, and the outbox. */

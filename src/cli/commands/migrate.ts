@@ -6,6 +6,7 @@ import { onStop } from "../../relay/signals.ts";
 import { isDatabaseDown } from "../../storage/startup.ts";
 import { DatabaseWait } from "../database_wait.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
+import { DEFAULT_FILE } from "../env_files.ts";
 import { UsageError } from "../exit_codes.ts";
 import { type Report, reportOnEach } from "../each_outbox.ts";
 import { type App, type AppRequest, openApp } from "../open_app.ts";
@@ -92,10 +93,19 @@ async function waitAndApply(app: string | undefined): Promise<number> {
   return await reportOnEach(request, null, (one) => wait.retry(() => apply(one), isDatabaseDown));
 }
 
-async function apply({ outbox: { storage } }: App): Promise<Report> {
+async function apply(app: App): Promise<Report> {
+  const { storage } = app.outbox;
   const applied = await storage.migrate();
   const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
-  return { text: () => done.length > 0 ? done : UP_TO_DATE };
+  return { text: () => done.length > 0 ? done : UP_TO_DATE, notice: newFileNotice(app) };
+}
+
+/** Otherwise the output ends like a success for a user who meant another database. */
+function newFileNotice({ isNewDefaultFile, kind }: App): string | undefined {
+  if (!isNewDefaultFile) return undefined;
+  const orModule = kind === "tables" ? ", or name the module that exports your outbox, as ./outbox.ts" : "";
+  return `owed: created ${DEFAULT_FILE}, and migrated no other database; if you meant another, set DATABASE_URL or ` +
+    `pass --env-file with a file that sets it${orModule}`;
 }
 
 const UP_TO_DATE = "Nothing to apply: the database has every migration.";

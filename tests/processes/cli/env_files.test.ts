@@ -96,3 +96,48 @@ it("names an unused .env file for an application that opens its own database, or
     assert.equal(code, exitCode);
   }
 });
+
+describe("an application that fails to load beside environment files", () => {
+  const SECRET = { ".env": "OWED_TEST_VALUE=secret" };
+
+  /** Runs the command on a module that throws, and returns its warnings. */
+  async function warningsFor(
+    files: Record<string, string>,
+    { args = [] as string[], env = {}, source = 'throw new Error("no key");' } = {},
+  ): Promise<string[]> {
+    await using file = await temporaryFile();
+    const cwd = file.path;
+    mkdirSync(cwd);
+    // Bun would load the files itself.
+    const all = { ...files, "outbox.mjs": source, "bunfig.toml": "env = false" };
+    for (const [name, text] of Object.entries(all)) writeFileSync(join(cwd, name), text);
+    const { code, stderr } = await relay(["migrate", "./outbox.mjs", ...args], { cwd, env: { NODE_ENV: "", ...env } });
+    assert.equal(code, 1);
+    assert.match(stderr, /no key/);
+    assert.doesNotMatch(stderr, /secret/);
+    return stderr.split("\n").filter((line) => line.startsWith("owed: warning:"));
+  }
+
+  const ADVICE = "owed: warning: variables in .env are not set; if the application needs them, pass --env-file .env";
+
+  it("suggests --env-file whatever the file sets", async () => {
+    assert.deepEqual(await warningsFor(SECRET), [ADVICE]);
+  });
+
+  it("suggests it when the module's function throws", async () => {
+    const source = 'export default () => { throw new Error("no key"); };';
+    assert.deepEqual(await warningsFor(SECRET, { source }), [ADVICE]);
+  });
+
+  it("lists several files in one warning, with the overriding one last", async () => {
+    const files = { ...SECRET, ".env.local": "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop" };
+    const warnings = await warningsFor(files, { env: { DATABASE_URL: "" } });
+    assert.match(warnings.join("\n"), /^.*pass --env-file \.env --env-file \.env\.local$/);
+  });
+
+  it("suggests nothing if the variables are set, or the user has named a file", async () => {
+    assert.deepEqual(await warningsFor(SECRET, { env: { OWED_TEST_VALUE: "set" } }), []);
+    const files = { ...SECRET, "live.env": "OWED_TEST_PART=secret" };
+    assert.deepEqual(await warningsFor(files, { args: ["--env-file", "live.env"] }), []);
+  });
+});

@@ -26,6 +26,23 @@ it("a mistyped file URL exits with 4 and names the file; migrate creates it", as
   assert.deepEqual((await relay(["run", app("function"), "--once"], options)).code, 0);
 });
 
+it("migrate ends by saying that it created the default file and migrated no other database", async () => {
+  const lastLine = async (DATABASE_URL: string, ...args: string[]) => {
+    await using file = temporaryFile();
+    const options = { cwd: dirname(file.path), env: { DATABASE_URL } };
+    const { code, stdout, stderr } = await relay(["migrate", ...args], options);
+    assert.equal(code, 0, stderr);
+    assert.doesNotMatch(stdout, /no other database/);
+    assert.doesNotMatch((await relay(["migrate", ...args], options)).stderr, /created/);
+    return stderr.split("\n").at(-1)!;
+  };
+  const notice = /^owed: created owed\.db, and migrated no other database; .* set DATABASE_URL or pass --env-file /;
+  assert.match(await lastLine(""), new RegExp(`${notice.source}.*, or name the module`));
+  assert.match(await lastLine("", app("function")), new RegExp(`${notice.source}with a file that sets it$`));
+  assert.doesNotMatch(await lastLine("file:owed.db", app("function")), /created/);
+  assert.doesNotMatch(await lastLine("", app("bound")), /created/);
+});
+
 it("only migrate creates a file, for every URL form", async () => {
   await using file = temporaryFile("o wed.db");
   for (const url of [file.url, `file://${file.path.replace(" ", "%20")}`, pathToFileURL(file.path).href]) {
