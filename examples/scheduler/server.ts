@@ -1,6 +1,7 @@
 /**
  * Delivers from a web process that a scheduler calls, without a relay. See deliver.sh and crontab.
  *
+ * Set OWED_DELIVER_TOKEN to a long secret, and run
  * deno serve -A --port 8000 examples/scheduler/server.ts, or PORT=8000 bun examples/scheduler/server.ts
  */
 import { createClient } from "@libsql/client";
@@ -10,10 +11,14 @@ import { Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import process from "node:process";
 import { outbox as shop } from "../shop/outbox.ts";
+import { createTables } from "../shop/schema.ts";
 
 const { DATABASE_URL: url = "file:owed.db", OWED_DELIVER_TOKEN: token } = process.env;
 if (!token) throw new Error("Cannot serve: OWED_DELIVER_TOKEN must be set to authenticate POST /outbox/deliver");
 const outbox = shop(libsqlStorage(queuedClient(createClient({ url, timeout: 5000 }))));
+// So that the example runs on a new file. In production, migrate once before each release instead.
+await outbox.storage.migrate();
+await createTables(outbox);
 
 const app = new Hono();
 app.get("/", (c) => c.text("the shop"));

@@ -9,6 +9,10 @@ import { sendReceipt } from "./receipts.ts";
 export const outbox = createOutbox({
   storage: postgresStorage(process.env.DATABASE_URL, { driver: postgres }),
   receivers: [awardPoints, sendReceipt],
-  // Retries for hours. The default five attempts are spent within 30 seconds.
-  settings: { maxAttempts: 20 },
+  settings: {
+    // Retries for hours. The default five attempts are spent within 30 seconds.
+    maxAttempts: 20,
+    // Ends a loop of receivers that fire each other's events, which could otherwise freeze the server.
+    stopCycles: true,
+  },
 });

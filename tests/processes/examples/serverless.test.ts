@@ -10,19 +10,11 @@ import { libsqlStorage } from "@owed/outbox/libsql";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { placeOrder } from "../../../examples/shop/orders.ts";
 import { outbox as shop } from "../../../examples/shop/outbox.ts";
-import { createTables } from "../../../examples/shop/schema.ts";
 import { serveApp } from "../../../src/http/serve.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { runtimePath } from "../../support/processes.ts";
 
 const token = "correct-horse-battery";
-
-async function opened(url: string): Promise<Outbox> {
-  const outbox = shop(libsqlStorage(createClient({ url })), { mailer: { send: () => Promise.resolve() } });
-  await outbox.storage.migrate();
-  await createTables(outbox);
-  return outbox;
-}
 
 async function placed(outbox: Outbox): Promise<string> {
   const order = { orderId: "1", customer: "ada@example.com", sku: "lamp", quantity: 1, cents: 4900 };
@@ -76,9 +68,10 @@ it("the Deno Deploy example migrates, registers its crons before the server, del
 
 it("the script for a scheduler calls the server until nothing is due, and the metrics need their own token", async () => {
   await using file = temporaryFile();
-  await using outbox = await opened(file.url);
-  const eventId = await placed(outbox);
+  // On a new file, so that the server must create every table.
   const app = await loaded({ DATABASE_URL: file.url, OWED_DELIVER_TOKEN: token, METRICS_TOKEN: "scraper" });
+  await using outbox = shop(libsqlStorage(createClient({ url: file.url })));
+  const eventId = await placed(outbox);
   const server = await serveApp(app, "127.0.0.1", 0);
   try {
     const script = new URL("../../../examples/scheduler/deliver.sh", import.meta.url).pathname;
