@@ -24,13 +24,13 @@ export default async (storage) => {
 
 const IMPORT = 'import { relay } from "@owed/outbox/relay";';
 const CALL = 'relay(process.argv.slice(2), { load: () => import("./bundled_outbox.js") })';
-const PAUSE = "new Promise((resolve) => setTimeout(resolve, 100))";
+const READ_FILE = 'import("node:fs/promises").then((fs) => fs.readFile("package.json"))';
 
 const OWN_ENTRY_POINTS = {
   "at once": `process.exit(await ${CALL});`,
-  "after a top-level await": `await ${PAUSE}; process.exit(await ${CALL});`,
-  "from a callback": `${PAUSE}.then(() => ${CALL}).then((code) => process.exit(code));`,
-  "and exports it too": `export { relay }; await ${PAUSE}; ${CALL}.then((code) => process.exit(code));`,
+  "after a top-level await": `await ${READ_FILE}; process.exit(await ${CALL});`,
+  "from a callback": `${READ_FILE}.then(() => ${CALL}).then((code) => process.exit(code));`,
+  "and exports it too": `export { relay }; await ${READ_FILE}; ${CALL}.then((code) => process.exit(code));`,
 };
 
 /** @param app has the built package by the time that the tests run */
@@ -71,7 +71,7 @@ export function bundlesTheCommand(app: string, bundler: Bundler): void {
 
   it("runs no command for an entry point that throws before it calls relay", async () => {
     const file = await bundleText(
-      `${IMPORT} await ${PAUSE}; if (!process.env.KEY) throw new Error("no key"); ${CALL};`,
+      `${IMPORT} await ${READ_FILE}; if (!process.env.KEY) throw new Error("no key"); ${CALL};`,
     );
     for (const runtime of RUNTIMES) {
       await assert.rejects(start(...runtime, file, "--help"), /^(?![^]*Usage:)[^]*no key/, runtime[0]);
