@@ -13,6 +13,9 @@ import { ChainStep, outsideChain, stepName } from "./chain.ts";
 
 const log = logger(["firing"]);
 
+/** A lookup reads whole events, and an import may have fired any number of them. */
+const EVENTS_PER_LOOKUP = 1000;
+
 /** The work to do for one event after its transaction commits. */
 export interface AfterCommit {
   readonly eventId: string;
@@ -144,10 +147,12 @@ export function inFiringOrder(fired: readonly AfterCommit[]): AfterCommit[] {
 
 /** Keeps the entries whose event is in the database. */
 export async function findCommitted<Entry extends AfterCommit>(core: Core, fired: readonly Entry[]): Promise<Entry[]> {
-  if (fired.length === 0) return [];
-  const found = await core.storage.findEvents({ ids: fired.map((one) => one.eventId) });
-  const ids = new Set(found.map((event) => event.id));
-  return fired.filter((one) => ids.has(one.eventId));
+  const committed = new Set<string>();
+  for (let start = 0; start < fired.length; start += EVENTS_PER_LOOKUP) {
+    const ids = fired.slice(start, start + EVENTS_PER_LOOKUP).map((one) => one.eventId);
+    for (const { id } of await core.storage.findEvents({ ids })) committed.add(id);
+  }
+  return fired.filter((one) => committed.has(one.eventId));
 }
 
 /** Like `findCommitted`, but never throws, because the caller might retry committed work. */

@@ -158,7 +158,7 @@ export class CommitWatcher {
       // Skip events that `close` gave up on during the lookup.
       const due = committed.filter((one) => this.#pending.has(one));
       this.#stopWatching(decided);
-      // A slow receiver delays only the later events of its own transaction.
+      // A slow receiver delays only the later events of its group: a transaction or, without ids, a connection.
       const groups = Map.groupBy(due, ({ firedIn }) => backendOf(firedIn).id ?? backendOf(firedIn).client);
       for (const fired of groups.values()) {
         const running = keptAlive(fired[0]!.keepAlive, () => startAfterCommit(this.#core, inFiringOrder(fired)));

@@ -142,6 +142,7 @@ function callSync(
 
 function cannotWait(eventName: string, problem: string, remedy: string): TypeError {
   return new TypeError(
-    `Cannot fire "${eventName}" synchronously: ${problem}; ${remedy}, or use fire in outbox.transaction()`,
+    `Cannot fire "${eventName}" synchronously: ${problem}; ${remedy}, or use fire in outbox.transaction() and write ` +
+      "through its tx.client. See docs/guides/sqlite.md",
   );
 }

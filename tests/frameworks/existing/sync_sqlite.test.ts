@@ -72,6 +72,20 @@ const db = openDatabase();
   return { ...files, "src/orders.ts": imports + guideFiles("Without an ORM", GUIDE)["src/orders.ts"] };
 }
 
+const IN_OUTBOX_TRANSACTION = `
+import { fire } from "@owed/outbox";
+import { orders } from "./db/schema.ts";
+import { OrderPlaced, outbox } from "./outbox.ts";
+
+await outbox.storage.migrate();
+for (const email of ["kept", "undone"]) {
+  await outbox.transaction(async (tx) => {
+    await fire(tx, OrderPlaced(drizzle(tx.client).insert(orders).values({ email }).returning().get()));
+    if (email === "undone") throw new Error("undo");
+  }).catch(() => {});
+}
+await outbox.close();`;
+
 const SETUPS: readonly { name: string; runtime: Runtime; files: Files }[] = [
   { name: "Drizzle on bun:sqlite", runtime: "bun", files: onBun },
   { name: "bun:sqlite without an ORM", runtime: "bun", files: withoutOrm(onBun) },
@@ -152,6 +166,14 @@ for (const { name, runtime, files } of SETUPS) {
       await outputOf(run(project, 200, { SEPARATE_RELAY: "1" }));
       assert.equal(assertMatching(db), 200);
       assertDelivered(db);
+    });
+
+    it("can write through Drizzle in a transaction of the outbox", async () => {
+      const drizzleImport = /^import \{ drizzle \}.*$/m.exec(files["src/db/index.ts"]!)![0];
+      writeFiles(cwd, { ...files, "src/in_outbox.js": drizzleImport + IN_OUTBOX_TRANSACTION });
+      using db = freshDatabase();
+      await outputOf(start(project, ["src/in_outbox.js"]));
+      assert.equal(assertMatching(db), 1);
     });
 
     it("keeps orders and events matching through kills", async () => {

@@ -23,7 +23,7 @@ import { fireSync, sqliteStorage } from "@owed/outbox/sqlite";
 import { z } from "zod";
 import { temporaryFile } from "../../support/databases.ts";
 import { backgroundWork, startRelay } from "../../support/relay.ts";
-import { turn, waitFor } from "../../support/wait_for.ts";
+import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../outbox/logs.ts";
 import type { BuiltinDriver } from "../storage/open_builtin_sqlite.ts";
 
@@ -33,6 +33,10 @@ const Shipped = event<{ id: number }>("orders.shipped");
 const mail = receiver(Placed, "mail", () => {});
 const NOTHING = { orders: 0, events: 0, deliveries: 0 };
 
+function isInTransaction(db: DatabaseSync): boolean {
+  return db.isTransaction ?? Reflect.get(db, "inTransaction");
+}
+
 function transaction<R>(db: DatabaseSync, work: () => R): R {
   db.exec("begin");
   try {
@@ -40,7 +44,7 @@ function transaction<R>(db: DatabaseSync, work: () => R): R {
     db.exec("commit");
     return result;
   } finally {
-    if (db.isTransaction ?? Reflect.get(db, "inTransaction")) db.exec("rollback");
+    if (isInTransaction(db)) db.exec("rollback");
   }
 }
 
@@ -298,6 +302,53 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       };
       assert.throws(() => transaction(app.db, work), /no transaction is active/);
       assert.deepEqual(app.stored(), NOTHING);
+    });
+
+    it("stores no event without its delivery as the disk fills up", async () => {
+      await using app = await given([mail]);
+      app.db.exec(`pragma max_page_count = ${Number(app.db.prepare("pragma page_count").get()!.page_count) + 10}`);
+      const errors: unknown[] = [];
+      for (let id = 0; errors.length < 20; id++) {
+        app.db.exec("begin");
+        try {
+          fireSync(app.outbox, app.db, Placed({ id }), id % 2 === 0 ? {} : { dedupeKey: `${id}` });
+        } catch (error) {
+          errors.push(error);
+        }
+        if (isInTransaction(app.db)) app.db.exec("commit");
+      }
+      assert.match(String(errors[0]), /free disk space/);
+      const { events, deliveries } = app.stored();
+      assert.ok(events > 0);
+      assert.equal(deliveries, events);
+    });
+
+    it("looks up the events of a long import in batches, and runs each on-commit receiver", async () => {
+      let calls = 0;
+      await using app = await given([receiver(Shipped, "count", () => void calls++, { mode: "on-commit" })]);
+      const { storage } = app.outbox;
+      const findEvents = storage.findEvents.bind(storage);
+      const sizes: unknown[] = [];
+      storage.findEvents = (filter) => (sizes.push(filter.ids?.length), findEvents(filter));
+      transaction(app.db, () => {
+        for (let id = 0; id < 2001; id++) fireSync(app.outbox, app.db, Shipped({ id }));
+      });
+      await waitFor(() => calls === 2001, { what: "the receivers" });
+      assert.deepEqual(sizes, [1000, 1000, 1]);
+    });
+
+    it("waits inside outbox.joining for a receiver that holds the lock during I/O", async () => {
+      await using app = await given([receiver(Placed, "slow", async (_, ctx) => {
+        await ctx.transaction();
+        await takeTime(1);
+      })]);
+      await using _relay = await startRelay(app.outbox);
+      for (let id = 0; id < 50; id++) {
+        await app.outbox.joining(() => Promise.resolve(app.place(Placed({ id }))));
+        await takeTime(1);
+      }
+      await waitFor(() => app.count("owed_deliveries where status = 'succeeded'") === 50, { what: "every delivery" });
+      assert.deepEqual(app.stored(), { orders: 50, events: 50, deliveries: 50 });
     });
 
     it("is named by the errors of fire in a synchronous transaction", async () => {

@@ -14,6 +14,8 @@ import {
   type Statement,
 } from "./client.ts";
 
+type Connection = BuiltinConnection<SqliteDatabase>;
+
 interface Connections<Db extends SqliteDatabase> {
   readonly writer: BuiltinConnection<Db>;
   /** Never sees uncommitted rows. In memory it is the writer, and reads wait in the write queue. */
@@ -28,8 +30,8 @@ interface JoiningCall {
 
 const joiningCall = new AsyncLocalStorage<JoiningCall>();
 
-const FIRE_SYNC_ADVICE = "The driver's db.transaction() commits at the first await: inside it, call " +
-  "fireSync(outbox, db, event) of @owed/outbox/sqlite. See docs/guides/sqlite.md";
+const FIRE_SYNC_ADVICE = "In a synchronous transaction, which cannot await, call fireSync(outbox, db, event) of " +
+  "@owed/outbox/sqlite. See docs/guides/sqlite.md";
 
 /** An application's transaction that `fire` writes in. If it ended first, it was probably a synchronous one. */
 class JoinedTransaction<Db extends SqliteDatabase> extends BuiltinTransaction<Db> {
@@ -98,10 +100,10 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
       );
     }
     const { writer } = this.#connections;
-    if (connection.path === "" || connection.path !== writer.path) {
+    if (!isSameFile(connection, writer)) {
       throw new TypeError("Cannot join this transaction: it is not on the outbox's file; use outbox.transaction()");
     }
-    // Under Bun, `bun:sqlite` and `node:sqlite` could always be mixed here, so only `better-sqlite3` is checked.
+    // For compatibility, `fire` allows `bun:sqlite` beside `node:sqlite`.
     if ([connection.driver, writer.driver].includes("better-sqlite3")) requireSameDriver(connection, writer);
     const call = joiningCall.getStore();
     if (!call?.isActive) return new JoinedTransaction(connection);
@@ -122,14 +124,17 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     if (!connection?.inTransaction) {
       throw new TypeError(
         "Cannot fire: the second argument of fireSync must be Drizzle's transaction, or a connection that has one " +
-          "open; call it inside db.transaction(), whose callback must not be async. See docs/guides/sqlite.md",
+          "open; call it inside db.transaction(), whose callback must not be async. With the outbox's own tx or ctx, " +
+          "use fire. See docs/guides/sqlite.md",
       );
     }
     const { writer } = this.#connections;
-    if (connection.path === "" || connection.path !== writer.path) {
+    if (!isSameFile(connection, writer)) {
       throw new TypeError(
-        `Cannot fire: the transaction is on ${connection.path || ":memory:"}, and the outbox on ` +
-          `${writer.path || "a :memory: of its own"}; open the same file for both, in tests a temporary one`,
+        `Cannot fire: fireSync needs one shared file, but the transaction is on ${
+          connection.path || ":memory:"
+        } and the ` +
+          `outbox on ${writer.path || ":memory:"}; open the same file for both, in tests a temporary one`,
       );
     }
     requireSameDriver(connection, writer);
@@ -214,8 +219,13 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
   }
 }
 
+/** Never true in memory, where each connection is another database. */
+function isSameFile({ path }: Connection, outbox: Connection): boolean {
+  return path !== "" && path === outbox.path;
+}
+
 /** Two drivers may each have their own copy of SQLite. In one process, both can then hold a file's write lock. */
-function requireSameDriver({ driver }: { readonly driver: string }, outbox: { readonly driver: string }): void {
+function requireSameDriver({ driver }: Connection, outbox: Connection): void {
   if (driver === outbox.driver) return;
   throw new TypeError(
     `Cannot join this transaction: it uses ${driver} and the outbox uses ${outbox.driver}. Two drivers may not see ` +
@@ -223,7 +233,7 @@ function requireSameDriver({ driver }: { readonly driver: string }, outbox: { re
   );
 }
 
-function locationOf({ path }: BuiltinConnection<SqliteDatabase>): DatabaseLocation {
+function locationOf({ path }: Connection): DatabaseLocation {
   return path === "" ? { kind: "memory" } : { kind: "file", path };
 }
 

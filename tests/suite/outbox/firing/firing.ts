@@ -28,7 +28,7 @@ export const firingCases: Cases = {
         : `alter table ${table("deliveries")} add check (receiver_key <> 'mail')`,
     );
     await using outbox = given.outbox([onOrder("stock"), onOrder("mail")], { storage });
-    const fires = [
+    const fires: ((tx: Tx) => Promise<unknown>)[] = [
       (tx: Tx) => fire(tx, order()),
       (tx: Tx) => fire(tx, order(), { dedupeKey: "k" }),
       (tx: Tx) => fireAll(tx, [order(1), order(2)]),
@@ -37,7 +37,7 @@ export const firingCases: Cases = {
       const work = (tx: Tx) => fireIn(tx).catch(() => {});
       await outbox.transaction(work).catch(() => {}); // Postgres refuses the commit.
       await outbox.joining((join) => database.begin((trx) => work(join(trx)))).catch(() => {});
-      await assert.rejects(outbox.transaction<unknown>(fireIn), /check/i);
+      await assert.rejects(outbox.transaction(fireIn), /check/i);
       assert.deepEqual([await storage.findEvents({}), await storage.findDeliveries({})], [[], []]);
     }
   },
