@@ -5,12 +5,13 @@
  */
 import type { main } from "./main.ts";
 
-let isInProgram = false;
+/** False if a bundler has dropped `relay` as unused. */
+let isRelayKept = false;
 let isCalled = false;
 
 /** Wraps the command for `relay`. Mark the call as pure, so that a bundler drops it together with an unused `relay`. */
 export function trackUse(command: typeof main): typeof main {
-  isInProgram = true;
+  isRelayKept = true;
   return (args, builtIn) => {
     isCalled = true;
     return command(args, builtIn);
@@ -25,7 +26,8 @@ export function trackUse(command: typeof main): typeof main {
 export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
   // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
   // A bundle has no example shop, so the command needs arguments.
-  if (!isInProgram) return args.length > 0;
+  if (!isRelayKept) return args.length > 0;
+  // Await nothing first: under Deno, a later import does not wait for the module's top-level awaits.
   return await exportsRelay(mainUrl) && !isCalled;
 }
 

@@ -23,10 +23,12 @@ const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 export type LoadedVariables = ReadonlyMap<string, string | undefined>;
 
 let hasNamedFiles = false;
+let hasWarnedOfDatabase = false;
 
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
 export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
   hasNamedFiles = paths.length > 0;
+  hasWarnedOfDatabase = false;
   if (hasNamedFiles) return loadNamedFiles(paths);
   if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
   return new Map();
@@ -36,6 +38,7 @@ export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
 export function warnOfUnusedDatabase(): void {
   const path = fileNamingDatabase();
   if (path === undefined) return;
+  hasWarnedOfDatabase = true;
   printNotice(
     `owed: warning: ${path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
       `--env-file ${path} to use that one, or set DATABASE_URL=file:${DEFAULT_FILE}`,
@@ -45,7 +48,7 @@ export function warnOfUnusedDatabase(): void {
 /** Warns if an application that opens its own database was loaded without the URL in its environment file. */
 export function warnOfUnloadedUrl(): void {
   const path = readVariable("DATABASE_URL") ? undefined : fileNamingDatabase();
-  if (path === undefined) return;
+  if (path === undefined || hasWarnedOfDatabase) return;
   printNotice(
     `owed: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
   );

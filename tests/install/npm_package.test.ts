@@ -26,7 +26,8 @@ describe("the npm package, built from a fresh clone", () => {
 
   before(async () => {
     const tarball = await buildPackage(await freshClone());
-    await run(app, "npm", "install", tarball, "@libsql/client", `typescript@${devDependencies.typescript}`);
+    const pinned = ["typescript", "pg", "mysql2"].map((name) => `${name}@${devDependencies[name]}`);
+    await run(app, "npm", "install", tarball, "@libsql/client", ...pinned);
   });
 
   it("runs the README example under Node", async () => {
@@ -43,10 +44,20 @@ describe("the npm package, built from a fresh clone", () => {
   worksWithTypeScript5(app);
 
   describe("in a bundle by esbuild", () => {
-    const options: BuildOptions = { bundle: true, format: "esm", platform: "node", external: ["@libsql/client"] };
+    const flags = readText("docs/operations/deployment.md").matchAll(/--external:(\S+)/g);
+    const external = Array.from(flags, ([, name]) => name!);
+    const options: BuildOptions = { bundle: true, format: "esm", platform: "node", external };
     const esbuild: Bundler = (entry, outfile) => build({ entryPoints: [entry], outfile, ...options });
     bundlesTheCommand(app, esbuild);
     runsOnImportAlone(app, esbuild);
+
+    it("can load pg and mysql2, with the manual's flags", async () => {
+      const source = 'import pg from "pg"; import mysql from "mysql2/promise"; ' +
+        "console.log(typeof pg.Pool, typeof mysql.createPool);";
+      writeFileSync(join(app, "drivers.js"), source);
+      await esbuild(join(app, "drivers.js"), join(app, "drivers.mjs"));
+      assert.equal(await run(app, "node", "drivers.mjs"), "function function\n");
+    });
   });
 
   it("adds little to the bundle of a module that only declares an event", async () => {

@@ -129,6 +129,13 @@ describe("an application that fails to load beside environment files", () => {
     assert.deepEqual(await warningsFor(SECRET, { source }), [ADVICE]);
   });
 
+  it("gives the advice once if the file names the database", async () => {
+    const source = 'export default () => { throw new Error("no key"); };';
+    const files = { ".env": "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop" };
+    const warnings = await warningsFor(files, { source, env: { DATABASE_URL: "" } });
+    assert.match(warnings.join("\n"), /^.*pass --env-file \.env .*$/);
+  });
+
   it("lists several files in one warning, with the overriding one last", async () => {
     const files = { ...SECRET, ".env.local": "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop" };
     const warnings = await warningsFor(files, { env: { DATABASE_URL: "" } });
