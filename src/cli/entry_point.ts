@@ -25,9 +25,9 @@ export function trackUse(command: typeof main): typeof main {
  */
 export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
   // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
-  // A bundle has no example shop, so the command needs arguments.
+  // Arguments tell them apart. Without any, the command would run the example shop, which a bundle lacks.
   if (!isRelayKept) return args.length > 0;
-  // Await nothing first: under Deno, a later import does not wait for the module's top-level awaits.
+  // Import before any other await: under Deno, a later import would not wait for the module's top-level awaits.
   return await exportsRelay(mainUrl) && !isCalled;
 }
 

@@ -54,6 +54,7 @@ import { TxScope } from "./transaction.ts";
  */
 export function fireSync(outbox: Outbox, trx: unknown, event: EventInstance, options: FireOptions = {}): string | null {
   const core = coreOf(outbox, "fire");
+  // `prepare` validates the dedupe key.
   const { dedupeKey: _, ...sharedOptions } = options;
   validateFireOptions(sharedOptions);
   options.signal?.throwIfAborted();
@@ -70,7 +71,7 @@ export function fireSync(outbox: Outbox, trx: unknown, event: EventInstance, opt
   return withOutboxName(core.name, () => fireIntoSync(scope, writer, event, options));
 }
 
-/** The steps of `fireInto` for one event. `serialize` needs none, because the transaction locks the whole file. */
+/** The steps of `fireInto` for one event. The option `serialize` needs no step, because SQLite has one writer. */
 function fireIntoSync(scope: TxScope, writer: SyncWriter, event: EventInstance, options: FireOptions): string | null {
   const { core } = scope;
   const encoded = encodeEvent(core, event);

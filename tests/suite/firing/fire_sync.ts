@@ -304,7 +304,7 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       assert.deepEqual(app.stored(), NOTHING);
     });
 
-    it("stores no event without its delivery as the disk fills up", async () => {
+    it("reports a full disk, and keeps events and deliveries matching", async () => {
       await using app = await given([mail]);
       app.db.exec(`pragma max_page_count = ${Number(app.db.prepare("pragma page_count").get()!.page_count) + 10}`);
       const errors: unknown[] = [];

@@ -84,6 +84,7 @@ export function joined<Tx>(client: unknown): Joined<Tx> {
   }
   throw new TypeError(
     "Cannot join this value: expected the transaction of a supported driver (postgres.js, pg, Bun.sql or PGlite) " +
-      "or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM); for another ORM, pass an adapter to withOrm(), or see docs/guides/orms.md#other-orms",
+      "or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM); for another ORM, pass an adapter to withOrm(), or see " +
+      "docs/guides/orms.md#other-orms",
   );
 }

@@ -130,11 +130,10 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     }
     const { writer } = this.#connections;
     if (!isSameFile(connection, writer)) {
+      const [theirs, ours] = [connection, writer].map(({ path }) => path || "its own :memory:");
       throw new TypeError(
-        `Cannot fire: fireSync needs one shared file, but the transaction is on ${
-          connection.path || ":memory:"
-        } and the ` +
-          `outbox on ${writer.path || ":memory:"}; open the same file for both, in tests a temporary one`,
+        `Cannot fire: fireSync needs one shared file, but the transaction is on ${theirs} and the outbox on ${ours}; ` +
+          "open the same file for both, in tests a temporary one",
       );
     }
     requireSameDriver(connection, writer);
