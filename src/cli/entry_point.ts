@@ -3,6 +3,7 @@
  * it as it is, so it is also true in the bundle of an application that imports `relay`.
  * @module
  */
+import process from "node:process";
 import type { main } from "./main.ts";
 
 /** False if a bundler has dropped `relay` as unused. */
@@ -24,6 +25,8 @@ export function trackUse(command: typeof main): typeof main {
  * @param mainUrl the program's main module, which is relay.ts or a bundle that holds it
  */
 export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
+  // The modules of a bundle share one URL.
+  if (import.meta.url !== mainUrl) return true;
   // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
   // Arguments tell them apart. Without any, the command would run the example shop, which a bundle lacks.
   if (!isRelayKept) return args.length > 0;
@@ -36,9 +39,9 @@ async function exportsRelay(url: string): Promise<boolean> {
   try {
     return "relay" in await import(url);
   } catch {
-    // Either the module threw, and the runtime must get its turn to end the process, or it has no file to import, as
-    // when it came from standard input. Then `import.meta.main` is all that is known.
-    await new Promise((resolve) => setTimeout(resolve));
+    // Either the module threw, or it has no file to import, as when Node read it from standard input. Only in the second
+    // case does the process live to see `beforeExit`, and then `import.meta.main` is all that is known.
+    await new Promise((resolve) => process.once("beforeExit", resolve));
     return true;
   }
 }
