@@ -3,7 +3,6 @@
  * it as it is, so it is also true in the bundle of an application that imports `relay`.
  * @module
  */
-import process from "node:process";
 import type { main } from "./main.ts";
 
 /** False if a bundler has dropped `relay` as unused. */
@@ -25,7 +24,7 @@ export function trackUse(command: typeof main): typeof main {
  * @param mainUrl the program's main module, which is relay.ts or a bundle that holds it
  */
 export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
-  // The modules of a bundle share one URL.
+  // Not bundled, since the modules of a bundle share one URL, so `import.meta.main` can be trusted.
   if (import.meta.url !== mainUrl) return true;
   // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
   // Arguments tell them apart. Without any, the command would run the example shop, which a bundle lacks.
@@ -38,10 +37,9 @@ export async function isStandardCommand(mainUrl: string, args: readonly string[]
 async function exportsRelay(url: string): Promise<boolean> {
   try {
     return "relay" in await import(url);
-  } catch {
-    // Either the module threw, or it has no file to import, as when Node read it from standard input. Only in the second
-    // case does the process live to see `beforeExit`, and then `import.meta.main` is all that is known.
-    await new Promise((resolve) => process.once("beforeExit", resolve));
-    return true;
+  } catch (error) {
+    // Node cannot import a program that it read from standard input, and then `import.meta.main` is all that is known.
+    // Any other error means that the module threw.
+    return (error as { url?: unknown } | null | undefined)?.url === url;
   }
 }

@@ -78,6 +78,13 @@ export function bundlesTheCommand(app: string, bundler: Bundler): void {
     }
   });
 
+  it("runs no command for an entry point that throws, and handles its uncaught exceptions", async () => {
+    const file = await bundleText(
+      `${IMPORT} process.on("uncaughtException", () => console.log("logged")); if (process.env.KEY) ${CALL}; throw 1;`,
+    );
+    for (const runtime of RUNTIMES) assert.equal(await start(...runtime, file, "--help"), "logged\n", runtime[0]);
+  });
+
   for (const entry of ["esm/relay.js", "bin/owed.js"]) {
     it(`runs one command for ${entry}`, async () => {
       const file = await bundle(`node_modules/@owed/outbox/${entry}`);
