@@ -37,6 +37,7 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
     "endedTransactions",
     "databaseId",
     "findLapsed",
+    "findAnyEvent",
   ],
   "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
