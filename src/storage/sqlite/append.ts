@@ -1,7 +1,8 @@
 /**
  * Writes a fire in the caller's transaction. SQLite inserts into one table per statement, and leaves a transaction
  * usable after a statement fails. The application may catch that error and commit, so the events of a failed fire are
- * deleted again. If that fails too, the transaction is doomed. A savepoint would add two statements to every fire.
+ * deleted again. If that fails too, the transaction is rolled back. A savepoint would add two statements to every
+ * fire.
  */
 import type { Instant } from "../../util/instant.ts";
 import { JSON_DELIVERIES, oneEvent } from "../shared/one_event.ts";
@@ -102,7 +103,7 @@ function hasDedupeKeys(events: readonly NewEvent[]): boolean {
 
 /**
  * Undoes a batch, whose error does not say which insert failed. It looks first, because whatever stopped the first
- * insert would also stop a delete, and the application's transaction would be doomed for nothing.
+ * insert would also stop a delete, and the application's transaction would be rolled back for nothing.
  */
 async function deleteIfWritten(
   sql: Statements,
