@@ -24,6 +24,7 @@ const RUNTIMES = {
   proof: { usual: ["bun"], all: ["deno", "bun"] },
   mysql: { usual: ["bun"], all: ["deno", "bun", "node"] },
   brokers: { usual: ["bun"], all: ["deno", "bun"] },
+  clusters: { usual: ["bun"], all: ["deno", "bun"] },
   better_sqlite3: { usual: ["node"], all: ["deno", "bun", "node"] },
   // These tests start every runtime themselves.
   install: { usual: ["node"], all: ["node"] },
