@@ -154,6 +154,25 @@ export function insurer(storage: Storage): Outbox {
   return createOutbox({ storage, receivers, app: "insurer", settings: { prune: false, retention: { days: 1 } } });
 }
 
+export const TicketOpened = event("ticket.opened", { schema });
+
+/** A tenth application, whose routes record a receiver's mode since 0.8.0. It keeps events for 55 years. */
+export function helpdesk(storage: Storage, mode: "on-commit" | "durable"): Outbox {
+  const receivers = [
+    receiver(TicketOpened, "controlled.assign", () => {}),
+    receiver(TicketOpened, "controlled.acknowledge", () => {}, { mode }),
+  ];
+  return createOutbox({ storage, receivers, app: "helpdesk", settings: { prune: false, retention: { days: 20_000 } } });
+}
+
+export const SaleMade = event("sale.made", { schema, key: () => "till-1" });
+
+/** An eleventh application, which fires with the `fireSync` of 0.8.0 on SQLite. */
+export function till(storage: Storage, work: (sale: Order, ctx: DeliveryContext) => void = () => {}): Outbox {
+  const receivers = [receiver(SaleMade, "controlled.receipt", work, { ordered: true })];
+  return createOutbox({ storage, receivers, app: "till", settings: { prune: false } });
+}
+
 /** A consumer that ranks messages by order id. */
 export function billing(outbox: Outbox, work: (order: Order, ctx: ConsumerContext) => void = () => {}): Consumer {
   return consumer("billing", {

@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { catalogue, deadDeliveries, fire, listEvents, receiveMessage, runConsumer, runRelay } from "@owed/outbox";
 import { createDashboard } from "@owed/outbox/dashboard";
 import { createHealthApp, type HealthApp } from "@owed/outbox/http";
+import { withFailureCause } from "../../../src/util/failure_policy.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -265,6 +266,14 @@ export async function observeHttp(release: Release): Promise<Observations> {
     await assert.rejects(runConsumer(app.billing(outbox), broker), /the broker is down/);
     for (const path of ["/livez", "/readyz"]) {
       observed[`after a broker's error: GET ${path}`] = await answerOf(http, "GET", path, false);
+    }
+  }
+  if (isSince(release, "0.8.0")) {
+    const rejection = withFailureCause(new Error("wrong password"), "credentialsRejected");
+    const broker = { name: "locked", run: () => Promise.reject(rejection) };
+    await assert.rejects(runConsumer(app.billing(outbox), broker), /wrong password/);
+    for (const path of ["/livez", "/readyz"]) {
+      observed[`after rejected credentials: GET ${path}`] = await answerOf(http, "GET", path, false);
     }
   }
   if (isSince(release, "0.6.0")) {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
 import { createConnection, escape, type SqlValue } from "mysql2/promise";
 import {
   attributed,
@@ -22,6 +23,7 @@ import {
   runRelay,
   type Storage,
 } from "@owed/outbox";
+import { fireSync, sqliteStorage } from "@owed/outbox/sqlite";
 import { inProcessBroker } from "@owed/outbox/testing";
 import { coreOf } from "../../../src/core.ts";
 import { instantOf } from "../../../src/util/instant.ts";
@@ -97,6 +99,7 @@ async function populate(storage: Storage): Promise<void> {
   await populateLedger(storage);
   await populateSharedEvents(storage);
   await populateMissedEvents(storage);
+  await populateChangedMode(storage);
 
   await using tenants = app.tenants(storage, () => failAs("dead"));
   for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
@@ -172,9 +175,9 @@ async function runPass(outbox: Outbox): Promise<void> {
 }
 
 /** Fires an event, and waits for the declarations. It gets a millisecond to itself, which is a gap's resolution. */
-async function fireParcel(outbox: Outbox, parcel: Parameters<typeof fire>[1]): Promise<void> {
+async function fireAlone(outbox: Outbox, fired: Parameters<typeof fire>[1]): Promise<void> {
   await takeTime(5);
-  await outbox.transaction((tx) => fire(tx, parcel));
+  await outbox.transaction((tx) => fire(tx, fired));
   await backgroundWork(outbox);
   await takeTime(5);
 }
@@ -182,11 +185,11 @@ async function fireParcel(outbox: Outbox, parcel: Parameters<typeof fire>[1]): P
 /** Leaves an event that the depot only fires, and one that it only delivers. Later processes replace both profiles. */
 async function populateSharedEvents(storage: Storage): Promise<void> {
   const insurer = app.insurer(storage);
-  await fireParcel(insurer, app.ParcelReturned({ id: 1, note: "" }));
+  await fireAlone(insurer, app.ParcelReturned({ id: 1, note: "" }));
   await runPass(insurer);
   await runPass(app.depot(storage, ["restock"]));
   const web = app.depot(storage, ["search"]);
-  await fireParcel(web, app.ParcelLost({ id: 1, note: "" }));
+  await fireAlone(web, app.ParcelLost({ id: 1, note: "" }));
   await cancelDeliveries(web, { receivers: ["controlled.search"], reason: "parcel found" });
 }
 
@@ -194,16 +197,36 @@ async function populateSharedEvents(storage: Storage): Promise<void> {
 async function populateMissedEvents(storage: Storage): Promise<void> {
   const parcel = (id: number) => app.ParcelSent({ id, note: "" });
   const [oldWeb, worker] = [app.depot(storage, ["label"]), app.depot(storage)];
-  await fireParcel(oldWeb, parcel(1));
+  await fireAlone(oldWeb, parcel(1));
   await runPass(app.depot(storage, ["archive"], { keepSettled: false }));
   await runPass(worker);
-  await fireParcel(oldWeb, parcel(2));
+  await fireAlone(oldWeb, parcel(2));
   // Only a new process searches at once.
   await runPass(app.depot(storage));
   await backfill(worker, "controlled.customs");
-  await fireParcel(oldWeb, parcel(3));
-  await fireParcel(app.depot(storage), parcel(4));
+  await fireAlone(oldWeb, parcel(3));
+  await fireAlone(app.depot(storage), parcel(4));
   await runPass(worker);
+}
+
+/** Makes a receiver durable while an old process, which runs it on commit, fires one event. */
+async function populateChangedMode(storage: Storage): Promise<void> {
+  await runPass(app.helpdesk(storage, "durable"));
+  await fireAlone(app.helpdesk(storage, "on-commit"), app.TicketOpened({ id: 1, note: "" }));
+  await runPass(app.helpdesk(storage, "durable"));
+}
+
+/** Leaves two undelivered events of one key, from a synchronous transaction. */
+async function fireSynchronously(path: string): Promise<void> {
+  await using till = app.till(sqliteStorage(() => new DatabaseSync(path)));
+  using db = new DatabaseSync(path);
+  db.exec("pragma busy_timeout = 5000; begin immediate");
+  for (const id of [1, 2]) {
+    const options = { dedupeKey: `sale-${id}`, occurredAt: app.OCCURRED_AT };
+    attributed({ actor: "user:7" }, () => fireSync(till, db, app.SaleMade({ id, note: app.NOTE }), options));
+  }
+  db.exec("commit");
+  await backgroundWork(till);
 }
 
 /** Leaves two undelivered events with large integers: one that the intake accepted, and one from TypeScript. */
@@ -274,6 +297,7 @@ const heartbeats = await captureHeartbeats();
 
 await using file = temporaryFile();
 await populate(openStorage("libsql", file.url));
+await fireSynchronously(file.path);
 write("libsql.sql", execFileSync("sqlite3", [file.path, ".dump"], { encoding: "utf8" }));
 
 await using database = await freshDatabase();

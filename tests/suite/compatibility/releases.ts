@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0"] as const;
+export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"] as const;
 export type Release = typeof releases[number];
 
 export const commits: Readonly<Record<Release, string>> = {
@@ -11,6 +11,7 @@ export const commits: Readonly<Record<Release, string>> = {
   "0.5.0": "307f9c5",
   "0.6.0": "2a3d9f72",
   "0.7.0": "aed08ca1",
+  "0.8.0": "5858ec28",
 };
 
 /** Whether `release` is `first` or a later one. */

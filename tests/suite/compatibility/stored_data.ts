@@ -355,6 +355,36 @@ export function describeStoredData(release: Release, backend: Backend): void {
       });
     }
 
+    if (isSince(release, "0.8.0")) {
+      it("only previews the backfill of an event that a receiver handled on commit", async () => {
+        await using database = await releasedDatabase(release, backend);
+        await using outbox = app.helpdesk(openStorage(backend, database.url), "durable");
+        await outbox.storage.migrate();
+        const [ticket] = (await listEvents(outbox, { name: "ticket.opened" })).events;
+        const findings = await findingsOf(outbox, "R005", new Date(ticket!.occurredAt.getTime() + 60_000));
+        assert.equal(findings.length, 1);
+        assert.match(findings[0]!, /on-commit.*--receiver controlled\.acknowledge .*--dry-run`/);
+      });
+    }
+
+    if (isSince(release, "0.8.0") && backend === "libsql") {
+      it("delivers the events of fireSync in order, and keeps their dedupe keys", async () => {
+        await using database = await releasedDatabase(release, backend);
+        const delivered: unknown[] = [];
+        await using outbox = app.till(
+          openStorage(backend, database.url),
+          (sale, ctx) => void delivered.push([sale, ctx.key, ctx.actor, ctx.occurredAt]),
+        );
+        await outbox.storage.migrate();
+        await assert.rejects(
+          outbox.transaction((tx) => fire(tx, app.SaleMade({ id: 1, note: "" }), { dedupeKey: "sale-1" })),
+          DuplicateEvent,
+        );
+        await deliverPending(outbox);
+        assert.deepEqual(delivered, [1, 2].map((id) => [{ id, note: app.NOTE }, "till-1", "user:7", app.OCCURRED_AT]));
+      });
+    }
+
     if (backend !== "postgres") return;
 
     it("delivers the events that SQL fired, in order, and keeps their dedupe keys", async () => {
