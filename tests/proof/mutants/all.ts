@@ -1,5 +1,6 @@
 import { circuitBreakerMutants } from "./circuit_breaker.ts";
 import { connectionMutants } from "./connections.ts";
+import { databaseClusterMutants } from "./database_clusters.ts";
 import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
 import { limitMutants } from "./limits.ts";
@@ -29,6 +30,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ruleMutants,
   ...circuitBreakerMutants,
   ...connectionMutants,
+  ...databaseClusterMutants,
   ...limitMutants,
   ...partnerMutants,
   ...pauseMutants,

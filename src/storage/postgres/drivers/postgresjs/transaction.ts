@@ -3,6 +3,7 @@ import { NoAnswer } from "../../../shared/deadline.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../client.ts";
 import { codeOf, Uncommitted } from "../errors.ts";
 import { ConnectionState } from "./connection_state.ts";
+import { warnIfStandbysAccepted } from "./read_write_warning.ts";
 import { inheritOptions, PREPARED, run, UNPREPARED } from "./run.ts";
 import type { BeforeSend, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
 import { versionOf } from "./versions.ts";
@@ -25,6 +26,7 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
     const version = versionOf(handle);
     version.protectTransaction(handle as PostgresJsTransaction);
     inheritOptions(handle, sql);
+    warnIfStandbysAccepted(sql.options, handle);
     const result = await Promise.race([
       workState.lost,
       work(new OpenTransaction(handle, workState, version.beforeSend)),

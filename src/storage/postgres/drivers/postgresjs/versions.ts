@@ -1,4 +1,4 @@
-/** Tells the major versions of postgres.js apart. */
+/** Tells the versions of postgres.js apart. */
 import type { DriverVersion } from "./types.ts";
 import { VERSION_3 } from "./version3/mod.ts";
 import { VERSION_4 } from "./version4.ts";
@@ -6,6 +6,11 @@ import { VERSION_4 } from "./version4.ts";
 /** Whether a client, transaction or savepoint comes from version 4, which added `batch` to all of them. */
 export function isVersion4(sql: unknown): boolean {
   return typeof (sql as { readonly batch?: unknown }).batch === "function";
+}
+
+/** Whether a transaction comes from version 4.4 or later, which added `cancel` to it. */
+export function isAtLeastVersion44(transaction: unknown): boolean {
+  return typeof (transaction as { readonly cancel?: unknown }).cancel === "function";
 }
 
 /**
