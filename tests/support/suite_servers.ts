@@ -41,7 +41,6 @@ export class SuiteServers implements AsyncDisposable {
     if (suite === "better_sqlite3") {
       return [{ names: "better-sqlite3", env: { OWED_TEST_BETTER_SQLITE3: installBetterSqlite3() } }];
     }
-    if (suite === "clusters") return [{ names: "clusters that each file starts", env: {} }];
     if (suite === "brokers") return [await this.#once("brokers", () => this.#startBrokers())];
     // Otherwise one test file could start a program that another is still installing.
     if (suite === "browser") {
