@@ -124,19 +124,20 @@ export class PostgresAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
   /** Rolls back, escalating to closing the connection. Returns within a bounded time even if every step hangs. */
   async #forceEnd(): Promise<void> {
-    const { host: { connections, plans: { statements } }, transaction } = this.#context;
+    const { host: { connections, plans: { statements } }, transaction, scope } = this.#context;
     const ending = this.#strategy.abandon();
     if (await settlesWithin(ending, ABORT_STEP_TIMEOUT_MS)) return;
     // The server keeps running a statement, and locking its row, after the client disconnects, so stop it there first.
     // Prefer cancelling: after a termination, postgres.js passes the error to the connection's next user.
     if (transaction.owner === "library") {
       const { cancelBackend, terminateBackend } = statements;
+      const session = { ...transaction.session, isCommitSent: scope.isKept };
       for (const stop of [cancelBackend, terminateBackend]) {
-        const request = connections.onRelayPool("end a hung session", stop, stop.bind(transaction.session));
+        const request = connections.onRelayPool("end a hung session", stop, stop.bind(session));
         await settlesWithin(request, ABORT_STEP_TIMEOUT_MS);
         if (await settlesWithin(ending, ABORT_STEP_TIMEOUT_MS)) return;
       }
-      connections.endLater(terminateBackend, terminateBackend.bind(transaction.session));
+      connections.endLater(terminateBackend, terminateBackend.bind(session));
       transaction.begun.cut?.();
     }
     await settlesWithin(ending, ABORT_STEP_TIMEOUT_MS);

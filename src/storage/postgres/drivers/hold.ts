@@ -8,6 +8,8 @@ export interface Held<Handle> {
   readonly handle: Handle;
   /** Resolves when the scope ends, with the error if it failed or lost its connection. Never rejects. */
   readonly ended: Promise<unknown>;
+  /** Whether `leave` has told the driver to commit. */
+  readonly isKept: boolean;
   /**
    * Commits if `keep` is true, and otherwise rolls back. Pass the causing error, if any, so that ROLLBACK is not sent
    * on a lost connection. That error is then thrown again.
@@ -33,10 +35,12 @@ export async function hold<Handle>(
   outcome.catch(entered.reject);
   left.promise.catch(() => {});
   const handle = await entered.promise;
-  return {
+  const held = {
     handle,
     ended: outcome.catch((reason) => reason),
-    async leave(keep, because = UNDO) {
+    isKept: false,
+    async leave(keep: boolean, because: unknown = UNDO): Promise<void> {
+      held.isKept ||= keep;
       if (keep) left.resolve();
       else left.reject(because);
       try {
@@ -46,4 +50,5 @@ export async function hold<Handle>(
       }
     },
   };
+  return held;
 }

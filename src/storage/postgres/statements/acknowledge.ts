@@ -18,7 +18,13 @@ import { encodeInstant } from "../timestamps.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { FENCE_PARAMETERS, fenceIn, isHeldByClaim } from "./fragments/leases.ts";
 import { LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
-import { setTimeouts, stalledSessions, TIMEOUT_MS, type Timeouts } from "./fragments/session.ts";
+import {
+  HAS_SYNCHRONOUS_STANDBY,
+  setTimeouts,
+  stalledSessions,
+  TIMEOUT_MS,
+  type Timeouts,
+} from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { anyFenceIn, claimsIn, FENCES_BY_CLAIM, recordOutcomes, SETTLEMENTS } from "./settle.ts";
 import { type PostgresDefinition, type PostgresStatement, statement } from "./statement.ts";
@@ -43,7 +49,11 @@ export interface ServerSession extends Timeouts {
 }
 
 const BATCH_PARAMETERS = { fences: FENCES_BY_CLAIM, count: parameter.integer };
-const SESSION_PARAMETERS = { pid: parameter.integer, transactionStart: parameter.text };
+const SESSION_PARAMETERS = {
+  pid: parameter.integer,
+  transactionStart: parameter.text,
+  isCommitSent: parameter.boolean,
+};
 
 /**
  * Builds the statements of acknowledgements.
@@ -248,24 +258,24 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
       columns: { missedId: text("id") },
     }),
 
-    /** Cancels the statement of a hung acknowledgement, unless its session has moved on to another transaction. */
+    /** Cancels the statement of a hung acknowledgement, if `mayInterrupt` allows it. */
     cancelBackend: statement({
       name: "cancel_backend",
       parameters: SESSION_PARAMETERS,
-      sql: ({ pid, transactionStart }) => `
-        select pg_cancel_backend(pid)::text
-        from pg_stat_activity
-        where pid = ${pid} and ${encodeInstant("xact_start")} = ${transactionStart}`,
+      sql: (session) => `
+        select pg_cancel_backend(activity.pid)::text
+        from pg_stat_activity activity
+        where ${mayInterrupt("activity", session)}`,
     }),
 
     /** Like `cancelBackend`, but ends the session, which frees its locks. */
     terminateBackend: statement({
       name: "terminate_backend",
       parameters: SESSION_PARAMETERS,
-      sql: ({ pid, transactionStart }) => `
-        select pg_terminate_backend(pid)::text
-        from pg_stat_activity
-        where pid = ${pid} and ${encodeInstant("xact_start")} = ${transactionStart}`,
+      sql: (session) => `
+        select pg_terminate_backend(activity.pid)::text
+        from pg_stat_activity activity
+        where ${mayInterrupt("activity", session)}`,
     }),
 
     /**
@@ -293,6 +303,23 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
         )`,
     }),
   };
+}
+
+/**
+ * Whether a session still runs the hung transaction, and can be interrupted safely.
+ *
+ * Interrupting a COMMIT does not undo it once it is written, but ends its wait for a synchronous standby. Its events
+ * would then be delivered although a failover can still lose them. Testing for that wait is not enough, because a signal
+ * that arrives while the commit is being flushed stays pending until the wait begins. So on a server that has such a
+ * standby, a transaction whose COMMIT was sent is left alone.
+ */
+function mayInterrupt(
+  activity: string,
+  { pid, transactionStart, isCommitSent }: Readonly<Record<keyof typeof SESSION_PARAMETERS, string>>,
+): string {
+  return `${activity}.pid = ${pid}
+    and ${encodeInstant(`${activity}.xact_start`)} = ${transactionStart}
+    and not (${isCommitSent} and ${HAS_SYNCHRONOUS_STANDBY})`;
 }
 
 /**

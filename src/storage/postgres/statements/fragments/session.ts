@@ -78,9 +78,13 @@ function lowerTimeout(setting: string, ms: string): string {
   return `set_config('${setting}', case when ${isShorter} then ${current} else ${ms} end, true)`;
 }
 
+/** Whether the server is set to hold each commit back until a standby has confirmed it. */
+export const HAS_SYNCHRONOUS_STANDBY = "current_setting('synchronous_standby_names') <> ''";
+
 /**
  * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe
  * and Bind neither the idle nor the statement timeout applies, so a frozen process would hold its locks forever.
+ * A commit that waits for a synchronous standby has another wait event, and must never be among them.
  */
 export function stalledSessions(longerThan: string): string {
   return `
