@@ -7,7 +7,18 @@ import { tooLarge, unavailable } from "../shared/errors.ts";
 import { TopicUnavailable } from "../../errors.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import { causeOf, rejectionOf } from "./errors.ts";
-import { isProducer, type KafkaProducer, type KafkaProducerFactory, ProducerConnection } from "./producer.ts";
+import { isConfluent } from "./confluent.ts";
+import { ConfluentConnection } from "./confluent_connection.ts";
+import { KafkaJsConnection } from "./kafkajs_connection.ts";
+import {
+  createProducer,
+  failureFrom,
+  isProducer,
+  type KafkaProducer,
+  type KafkaProducerFactory,
+  type KafkaRecord,
+  type ProducerConnection,
+} from "./producer.ts";
 
 /** A Kafka broker that owns its producer. */
 export interface KafkaBroker extends Broker, AsyncDisposable {
@@ -35,8 +46,9 @@ export const ID_HEADER = "message-id";
 const OVERHEAD_BYTES = 600;
 
 /**
- * Publishes to Kafka with a producer that the broker creates and closes. Prefer this form with
- * `@confluentinc/kafka-javascript`, whose producers are unusable after a failed `connect()`.
+ * Publishes to Kafka with producers that the broker creates and closes. Prefer this form, because a producer can become
+ * unusable: that of `@confluentinc/kafka-javascript` after a failed `connect()`, and that of `kafkajs` when one of its
+ * topics is deleted or forbidden.
  *
  * @throws {TypeError | RangeError} for an invalid option, or if `create` returns no producer
  *
@@ -92,13 +104,12 @@ export function kafkaBroker(
   if (prefix !== "") requireName(prefix, "publish to Kafka", "the prefix");
   requireName(name, "publish to Kafka", "the broker's name");
   requireInteger(maxBatchBytes, 1000, 2 ** 31 - 1, "maxBatchBytes of a Kafka broker");
-  const connection = new ProducerConnection(producer);
-  const sender = new Sender(connection, name, prefix);
+  const sender = new Sender(connectionFor(producer, name), name, prefix);
   const topics = new Map<string, SendBatcher<OutgoingMessage>>();
   return {
     name,
-    close: () => connection.close(),
-    [Symbol.asyncDispose]: () => connection.close(),
+    close: () => sender.close(),
+    [Symbol.asyncDispose]: () => sender.close(),
     async send(message: OutgoingMessage, { signal }: SendOptions) {
       signal.throwIfAborted();
       const { topic } = message;
@@ -113,10 +124,18 @@ export function kafkaBroker(
   };
 }
 
+function connectionFor(source: KafkaProducer | KafkaProducerFactory, name: string): ProducerConnection {
+  // Reports a faulty factory at startup. Neither client opens anything before connect().
+  const [producer, factory] = isProducer(source) ? [source, undefined] : [createProducer(source), source];
+  if (isConfluent(producer)) return new ConfluentConnection(producer, factory);
+  return new KafkaJsConnection(producer, factory, name);
+}
+
 class Sender {
   readonly #connection: ProducerConnection;
   readonly #name: string;
   readonly #prefix: string;
+  #isClosed = false;
 
   constructor(connection: ProducerConnection, name: string, prefix: string) {
     this.#connection = connection;
@@ -130,9 +149,14 @@ class Sender {
     return errors.map((error, i) => error === undefined ? undefined : this.#failureOf(messages[i]!, error));
   }
 
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#connection.close();
+  }
+
   /** Kafka rejects a whole batch for one bad record, so this resends rejected records in halves to isolate it. */
   async #sendAndIsolate(topic: string, messages: readonly OutgoingMessage[]): Promise<readonly unknown[]> {
-    const errors = [...await this.#connection.send(topic, messages.map(recordOf))];
+    const errors = [...await this.#sendRecords(topic, messages.map(recordOf))];
     if (messages.length === 1) return errors;
     const rejected = [...errors.keys()].filter((i) => isAboutMessage(errors[i]));
     const middle = Math.ceil(rejected.length / 2);
@@ -146,11 +170,21 @@ class Sender {
     return errors;
   }
 
+  async #sendRecords(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    try {
+      if (this.#isClosed) throw new Error("the broker is closed");
+      return await this.#connection.send(topic, records);
+    } catch (error) {
+      return records.map(() => failureFrom(error));
+    }
+  }
+
   #failureOf(message: OutgoingMessage, error: unknown): Error {
     const rejection = rejectionOf(error);
     if (!rejection) return unavailable(this.#name, causeOf(error), "the message was not confirmed", error);
     const topic = this.#prefix + message.topic;
-    const reason = `${rejection.reason} (${rejection.type})`;
+    const advice = this.#connection.adviceFor?.(error);
+    const reason = `${rejection.reason} (${rejection.type})${advice ? `. ${advice}` : ""}`;
     const text = `Cannot publish event ${message.id} to topic "${topic}" of ${this.#name}: ${reason}`;
     switch (rejection.outcome) {
       case "tooLarge":
@@ -169,7 +203,7 @@ function isAboutMessage(error: unknown): boolean {
   return rejectionOf(error)?.scope === "message";
 }
 
-function recordOf({ id, key, contentType, headers, body }: OutgoingMessage): unknown {
+function recordOf({ id, key, contentType, headers, body }: OutgoingMessage): KafkaRecord {
   return {
     key,
     value: Buffer.from(body.buffer, body.byteOffset, body.byteLength),

@@ -15,6 +15,11 @@ export const WRONG_STATE = -172;
 /** An idempotent producer lost its sequence and accepts no more messages. */
 export const FATAL = -150;
 
+const UNKNOWN_TOPIC_OR_PARTITION = 3;
+const LEADER_NOT_AVAILABLE = 5;
+const INVALID_TOPIC_EXCEPTION = 17;
+const TOPIC_AUTHORIZATION_FAILED = 29;
+
 // Names are those of kafkajs; Confluent's client has the same codes. Negative codes are local to librdkafka.
 const REJECTIONS: readonly Rejection[] = [
   ...message("tooLarge", "it is too large", { MESSAGE_TOO_LARGE: 10, RECORD_LIST_TOO_LARGE: 18 }),
@@ -26,11 +31,11 @@ const REJECTIONS: readonly Rejection[] = [
   }),
   ...message("failed", "another record in its batch is invalid", { INVALID_DIFFERENT_RECORD: -138 }),
   ...message("failed", "it violates a policy of the cluster", { POLICY_VIOLATION: 44 }),
-  ...topic("failed", "it is not there; create it", { UNKNOWN_TOPIC_OR_PARTITION: 3, UNKNOWN_TOPIC: -188 }),
+  ...topic("failed", "it is not there; create it", { UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC: -188 }),
   ...topic("failed", "Kafka takes no such name: letters, digits, dots, underscores and hyphens, 249 at most", {
-    INVALID_TOPIC_EXCEPTION: 17,
+    INVALID_TOPIC_EXCEPTION,
   }),
-  ...topic("failed", "this user may not write to it", { TOPIC_AUTHORIZATION_FAILED: 29 }),
+  ...topic("failed", "this user may not write to it", { TOPIC_AUTHORIZATION_FAILED }),
   ...topic("deferred", "its message format is too old; raise message.format.version", {
     UNSUPPORTED_FOR_MESSAGE_FORMAT: 43,
   }),
@@ -43,7 +48,7 @@ const REJECTIONS: readonly Rejection[] = [
     NOT_ENOUGH_REPLICAS_AFTER_APPEND: 20,
   }),
   ...topic("deferred", "a partition is offline or is changing its leader", {
-    LEADER_NOT_AVAILABLE: 5,
+    LEADER_NOT_AVAILABLE,
     NOT_LEADER_FOR_PARTITION: 6,
     REPLICA_NOT_AVAILABLE: 9,
     KAFKA_STORAGE_ERROR: 56,
@@ -73,11 +78,26 @@ export function rejectionOf(error: unknown): Rejection | undefined {
   return undefined;
 }
 
+/** Whether Kafka can give this error for one of the topics in a request for metadata. */
+export function isMetadataError(error: unknown): boolean {
+  const code = rejectionOf(error)?.code;
+  return code === UNKNOWN_TOPIC_OR_PARTITION || code === LEADER_NOT_AVAILABLE || code === INVALID_TOPIC_EXCEPTION ||
+    code === TOPIC_AUTHORIZATION_FAILED;
+}
+
+/** Whether Kafka gives this error while it creates a topic: as unknown at first, and then without a leader. */
+export function mayBeNewTopic(error: unknown): boolean {
+  return hasCode(error, UNKNOWN_TOPIC_OR_PARTITION) || hasCode(error, LEADER_NOT_AVAILABLE);
+}
+
 // Kafka's error codes, librdkafka's negative ones, and the error classes of kafkajs.
 const CAUSES: CauseTable = [
+  // kafkajs gives every error during a login the class of a wrong password, and keeps only its text.
+  ["connectionLost", /authentication failed: (Closed connection|Connection error|Not connected)/],
+  ["noReply", /authentication failed: (Connection timeout|Request .* timed out)/],
   // When connecting fails, Confluent's client replaces the code with -1, so only the text is left.
   ["credentialsRejected", /Error (58|-169) |SASLAuthentication|Error -1 authentication failure/],
-  ["misconfigured", /Error (30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
+  ["misconfigured", /Error (3|29|30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
   ["readOnly", /Error (8|14|15|16|41) /],
   ["full", /Error -184 /],
   // librdkafka times a message out while it has no connection, and retries it by itself otherwise.
@@ -96,8 +116,11 @@ export function hasCode(error: unknown, code: number): boolean {
   return causesOf(error).some((cause) => cause.code === code);
 }
 
-/** Formats a consumer's error, with the fix if a compression codec is missing. */
+/** Formats a consumer's error, with the fix if its topic or a compression codec is missing. */
 export function describeConsumerError(error: unknown): string {
+  if (hasCode(error, UNKNOWN_TOPIC_OR_PARTITION)) {
+    return `${describeClientError(error)}; create the topic, unless Kafka is creating it`;
+  }
   for (const cause of causesOf(error)) {
     const codec = /(\w+) compression not implemented/.exec(String(cause.message))?.[1];
     if (codec === undefined) continue;

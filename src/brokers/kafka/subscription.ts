@@ -2,7 +2,7 @@ import { systemClock } from "../../util/clock.ts";
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { ID_HEADER } from "./broker.ts";
 import { isConfluent, requireFromBeginning } from "./confluent.ts";
-import { causeOf, describeConsumerError } from "./errors.ts";
+import { causeOf, describeConsumerError, mayBeNewTopic } from "./errors.ts";
 import { fromKafkaHeaders } from "./headers.ts";
 import { fieldText } from "../../messaging/content.ts";
 import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
@@ -12,6 +12,8 @@ import { isInstance } from "../../util/realm.ts";
 const COMMIT_EVERY_MS = 1000;
 /** The client throttles these calls to its own `heartbeatInterval`. */
 const HEARTBEAT_EVERY_MS = 1000;
+/** How often a starting consumer asks again for a topic that Kafka may be creating. The waits total 7.5 seconds. */
+const NEW_TOPIC_RETRIES = 4;
 
 /** The required part of a `kafkajs` consumer. */
 export interface KafkaConsumer {
@@ -135,7 +137,7 @@ async function consumeQueue(
     onOutage: work.onOutage,
     causeOf,
     // A consumer that crashes has connected and subscribed, so its setup works, even if it has yet to join its group.
-    isTransient: () => isReplacingCrashed,
+    isTransient: (error, failures) => isReplacingCrashed || (mayBeNewTopic(error) && failures <= NEW_TOPIC_RETRIES),
     describeError: describeConsumerError,
   });
 }

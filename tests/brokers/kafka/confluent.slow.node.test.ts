@@ -156,7 +156,9 @@ describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
       };
       for (const [name, codes] of Object.entries(codesByError)) {
         for (const code of codes) {
-          await cluster.answerWith(code);
+          // With kafkajs these may concern another topic, so the broker asks again with a new producer.
+          const isAskedTwice = client === "kafkajs" && [17, 29].includes(code);
+          await cluster.answerWith(...isAskedTwice ? [code, code] : [code]);
           const error = await send(broker, message(1, { topic: `code${code}` })).catch((error) => error);
           assert.equal(error.name, name, `code ${code}: ${error}`);
         }

@@ -20,12 +20,22 @@ function replyTo(api: number, version: number): Buffer[] {
   return [int16(SASL_AUTHENTICATION_FAILED), text("Authentication failed: Invalid username or password"), int32(0)];
 }
 
-export async function startRejectingServer(): Promise<{ readonly address: string } & Disposable> {
+/** What the server does with a password: rejects it, or fails as a broker does that stops or freezes meanwhile. */
+export type Login = "rejected" | "closed" | "reset" | "unanswered";
+
+export async function startRejectingServer(
+  login: Login = "rejected",
+): Promise<{ readonly address: string } & Disposable> {
   const server = createServer((socket) => {
     let unread = Buffer.alloc(0);
     socket.on("error", () => {}).on("data", (data: Buffer) => {
       unread = Buffer.concat([unread, data]);
       while (unread.length >= 4 && unread.length >= 4 + unread.readInt32BE()) {
+        if (login !== "rejected" && unread.readInt16BE(4) === SASL_AUTHENTICATE) {
+          if (login === "closed") socket.end();
+          if (login === "reset") socket.resetAndDestroy();
+          return;
+        }
         const correlationId = unread.subarray(8, 12);
         const reply = Buffer.concat([correlationId, ...replyTo(unread.readInt16BE(4), unread.readInt16BE(6))]);
         socket.write(Buffer.concat([int32(reply.length), reply]));

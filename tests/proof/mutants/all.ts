@@ -3,6 +3,7 @@ import { connectionMutants } from "./connections.ts";
 import { databaseClusterMutants } from "./database_clusters.ts";
 import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
+import { kafkaMutants } from "./kafka.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
 import { mysqlMutants } from "./mysql.ts";
@@ -31,6 +32,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...circuitBreakerMutants,
   ...connectionMutants,
   ...databaseClusterMutants,
+  ...kafkaMutants,
   ...limitMutants,
   ...partnerMutants,
   ...pauseMutants,

@@ -1,0 +1,65 @@
+import { completesWithin } from "../../util/timeout.ts";
+import { checkPrivateMembers, requireAllAcks } from "./confluent.ts";
+import { FATAL, hasCode, WRONG_STATE } from "./errors.ts";
+import {
+  createProducer,
+  disconnect,
+  type KafkaProducer,
+  type KafkaProducerFactory,
+  type KafkaRecord,
+  notConnected,
+  type ProducerConnection,
+} from "./producer.ts";
+
+/** Confluent's client tries to connect for 30 seconds. Sends report the outage sooner, while it keeps trying. */
+const CONNECT_WAIT_MS = 5000;
+
+/** Sends with a producer of Confluent's client, and replaces it when it fails. */
+export class ConfluentConnection implements ProducerConnection {
+  readonly #factory: KafkaProducerFactory | undefined;
+  /** Undefined only if there is a factory. */
+  #producer: KafkaProducer | undefined;
+  #connecting: Promise<void> | undefined;
+
+  /** @param factory what created the producer, unless the application owns it */
+  constructor(producer: KafkaProducer, factory: KafkaProducerFactory | undefined) {
+    this.#producer = producer;
+    this.#factory = factory;
+    checkPrivateMembers(producer);
+  }
+
+  async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    const producer = this.#producer ??= createProducer(this.#factory!);
+    const connecting = this.#connecting ??= producer.connect().catch((error) => {
+      // The application has called connect() itself.
+      if (hasCode(error, WRONG_STATE)) return;
+      throw notConnected(this.#discard(producer, error));
+    });
+    if (!await completesWithin(connecting, CONNECT_WAIT_MS)) throw new Error("the producer has not connected yet");
+    requireAllAcks(producer);
+    // librdkafka forms its own batches. One call per record gives each its result, so accepted ones are not resent.
+    return await Promise.all(records.map((record) =>
+      producer.send({ topic, messages: [record] }).then(
+        () => undefined,
+        (error) => hasCode(error, FATAL) || hasCode(error, WRONG_STATE) ? this.#discard(producer, error) : error,
+      )
+    ));
+  }
+
+  async close(): Promise<void> {
+    await this.#connecting?.catch(() => {});
+    if (this.#factory && this.#producer) await disconnect(this.#producer);
+  }
+
+  /** A Confluent producer cannot connect twice, so a failed one must be replaced. Returns the error to report. */
+  #discard(producer: KafkaProducer, error: Error): Error {
+    if (!this.#factory) {
+      return new Error(`this producer cannot reconnect; pass () => kafka.producer() instead: ${error.message}`);
+    }
+    if (producer === this.#producer) {
+      disconnect(producer).catch(() => {});
+      this.#producer = this.#connecting = undefined;
+    }
+    return error;
+  }
+}

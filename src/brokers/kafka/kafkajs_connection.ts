@@ -1,0 +1,120 @@
+import { isMetadataError, rejectionOf } from "./errors.ts";
+import { ConfirmingSender } from "./kafkajs_confirms.ts";
+import {
+  createProducer,
+  disconnect,
+  failureFrom,
+  type KafkaProducer,
+  type KafkaProducerFactory,
+  type KafkaRecord,
+  notConnected,
+  type ProducerConnection,
+} from "./producer.ts";
+
+/** A producer and its state. */
+interface Session {
+  readonly producer: KafkaProducer;
+  connecting?: Promise<void> | undefined;
+  activeSends: number;
+}
+
+/**
+ * Sends with `kafkajs`, and keeps one topic's failure from the others.
+ *
+ * A producer asks for the metadata of every topic that it has ever used. If one is deleted, forbidden or offline, the
+ * whole request fails, with an error that names no topic. After such an error the shared producer is replaced, and the
+ * topic uses temporary producers until it accepts a batch. Their errors can only be that topic's own.
+ */
+export class KafkaJsConnection implements ProducerConnection {
+  readonly #sender: ConfirmingSender;
+  readonly #factory: KafkaProducerFactory | undefined;
+  /** The sessions whose producers came from the factory, and have yet to be disconnected. */
+  readonly #owned = new Set<Session>();
+  readonly #isolatedTopics = new Set<string>();
+  #shared: Session;
+  #canReplace: boolean;
+  #isClosed = false;
+
+  /**
+   * @param factory what created the producer, unless the application owns it
+   * @param broker the broker's name, for the log
+   */
+  constructor(producer: KafkaProducer, factory: KafkaProducerFactory | undefined, broker: string) {
+    this.#sender = new ConfirmingSender(broker);
+    this.#factory = factory;
+    this.#canReplace = factory !== undefined;
+    this.#shared = this.#open(producer);
+  }
+
+  async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    if (this.#isolatedTopics.has(topic)) return await this.#sendIsolated(topic, records);
+    const session = this.#shared;
+    const errors = await this.#sendWith(session, topic, records);
+    if (!errors.some(isMetadataError) || this.#isClosed) return errors;
+    if (session === this.#shared) this.#replaceShared();
+    if (!this.#canReplace) return errors;
+    this.#isolatedTopics.add(topic);
+    const failed = records.filter((_, i) => errors[i] !== undefined);
+    const results = await this.#sendIsolated(topic, failed).catch((error) => failed.map(() => failureFrom(error)));
+    const resent = new Map(failed.map((record, i) => [record, results[i]]));
+    return records.map((record) => resent.get(record));
+  }
+
+  adviceFor(error: unknown): string | undefined {
+    if (this.#canReplace || !isMetadataError(error)) return undefined;
+    return "kafkajs also reports this for any other topic that the producer has used; to keep topics apart, pass " +
+      "() => kafka.producer() to kafkaBroker";
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#owned].map(async ({ producer, connecting }) => {
+      await connecting?.catch(() => {});
+      await disconnect(producer);
+    }));
+  }
+
+  async #sendIsolated(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    const errors = await this.#sendWith(this.#open(createProducer(this.#factory!)), topic, records);
+    if (errors.includes(undefined) && !errors.some(isMetadataError)) this.#isolatedTopics.delete(topic);
+    return errors;
+  }
+
+  async #sendWith(session: Session, topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    session.activeSends++;
+    try {
+      await (session.connecting ??= session.producer.connect());
+      const errors = await this.#sender.send(session.producer, topic, records);
+      if (errors.some((error) => error !== undefined && !rejectionOf(error))) session.connecting = undefined;
+      return errors;
+    } catch (error) {
+      session.connecting = undefined;
+      throw notConnected(error);
+    } finally {
+      session.activeSends--;
+      this.#disconnectIfUnused(session);
+    }
+  }
+
+  #open(producer: KafkaProducer): Session {
+    const session: Session = { producer, activeSends: 0 };
+    if (this.#factory) this.#owned.add(session);
+    return session;
+  }
+
+  #replaceShared(): void {
+    const previous = this.#shared;
+    const producer = this.#factory ? createProducer(this.#factory) : previous.producer;
+    // A factory may return the same producer each time.
+    this.#canReplace = producer !== previous.producer;
+    if (!this.#canReplace) return;
+    this.#shared = this.#open(producer);
+    this.#disconnectIfUnused(previous);
+  }
+
+  /** Waits for the last send, because one that is still retrying would connect again. */
+  #disconnectIfUnused(session: Session): void {
+    if (session === this.#shared || session.activeSends > 0 || !this.#owned.delete(session)) return;
+    disconnect(session.producer).catch(() => {});
+  }
+}
