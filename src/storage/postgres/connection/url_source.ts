@@ -6,6 +6,7 @@ import { codeOf } from "../drivers/errors.ts";
 import { adaptPostgresJs, isPostgresJsClient } from "../drivers/postgresjs/adapter.ts";
 import { useTypedParameters } from "../drivers/postgresjs/typed_parameters.ts";
 import type { PostgresJsClient } from "../drivers/postgresjs/types.ts";
+import { silentHostsLast } from "../drivers/postgresjs/version3/silent_hosts.ts";
 import { isVersion4 } from "../drivers/postgresjs/versions.ts";
 import { type ConnectionConfig, parseConnectionString } from "./connection_string.ts";
 import { ConnectionSettingError } from "./parameters.ts";
@@ -103,6 +104,8 @@ export class UrlSource<Tx> {
     const settings = new URLSearchParams({ application_name: this.#origin.applicationName, ...this.#config.extra });
     return driver(`postgres:///?${settings}`, {
       ...this.#config.options,
+      // Without a required role, the order of the hosts decides which server is used.
+      ...this.#config.options.target_session_attrs && silentHostsLast(this.#config.options),
       ssl,
       max,
       // Receivers may send arrays, for which the driver has to know the types; the relay's own statements send none.

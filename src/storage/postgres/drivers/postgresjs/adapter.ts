@@ -54,7 +54,7 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
   const version = versionOf(sql);
   checkTemplateClient(sql);
   version.patchClient?.(sql);
-  return {
+  const client: Client<Tx> = {
     max: Number(options.max ?? 10),
     address: addressOf(options),
     run: (statement, parameters, prepare) =>
@@ -69,6 +69,7 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
       return sql.end(cutAfterSeconds === undefined ? {} : { timeout: cutAfterSeconds });
     },
   };
+  return version.wrapClient?.(client, options) ?? client;
 }
 
 function addressOf(options: ParsedOptions): string {

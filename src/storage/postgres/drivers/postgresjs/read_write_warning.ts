@@ -15,7 +15,8 @@ const log = logger(["storage", "postgres"]);
 export function warnIfStandbysAccepted(options: ParsedOptions, transaction: unknown): void {
   const { target_session_attrs, host = [], port, database = "" } = options;
   if (target_session_attrs !== "read-write" || host.length < 2 || isAtLeastVersion44(transaction)) return;
-  const hosts = host.map((name, index) => `${name}:${port?.[index] ?? 5432}`).join();
+  // Sorted, because a later pool may list the hosts in another order.
+  const hosts = host.map((name, index) => `${name}:${port?.[index] ?? 5432}`).sort().join();
   warnOnce(THIS_PROCESS, "standbys accepted", `${hosts}/${database}`, () => {
     log.warn(
       "this version of postgres.js accepts a standby for target_session_attrs=read-write, so writes to {hosts} can " +

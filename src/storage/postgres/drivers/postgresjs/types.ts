@@ -1,5 +1,5 @@
 /** The parts of postgres.js that the adapter uses, and what it does differently for versions 3 and 4. */
-import type { Parameter, Row, Setup, Statement } from "../client.ts";
+import type { Client, Parameter, Row, Setup, Statement } from "../client.ts";
 
 /** A postgres.js query, which runs when awaited. */
 export interface PostgresJsQuery extends PromiseLike<unknown> {
@@ -62,6 +62,8 @@ export type BeforeSend = (query: PromiseLike<unknown>) => void;
 export interface DriverVersion {
   /** Called when a storage starts to use a client. */
   patchClient?(sql: AnyClient): void;
+  /** Returns the client to use in place of the adapted one. */
+  wrapClient?<Tx>(client: Client<Tx>, options: ParsedOptions): Client<Tx>;
   /** Changes the options of a client that a factory made, after the changes that both versions get. */
   configure(options: ParsedOptions, setup: Setup): void;
   /**

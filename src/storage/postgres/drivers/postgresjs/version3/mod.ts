@@ -4,6 +4,7 @@
  * - `query_patches.ts`: a rollback can pass for a commit, and a statement can be resent outside its transaction.
  * - `closed_sockets.ts`: COMMIT or ROLLBACK on a closed socket crashes the process.
  * - `unsent_queries.ts`: statements hang after the application has ended its transaction with plain SQL.
+ * - `silent_hosts.ts`: of several hosts, one that does not answer is not skipped.
  * - `pool.ts`: there is no public way to close one connection, and `end()` misses connections that open later.
  */
 import { type QueryOptions, run } from "../run.ts";
@@ -11,6 +12,7 @@ import type { DriverVersion } from "../types.ts";
 import { settleAfterCloses, watchCloses } from "./closed_sockets.ts";
 import { endLateConnections, evict } from "./pool.ts";
 import { patchQueries, preventResend, protectTransaction } from "./query_patches.ts";
+import { recordingSilentHosts } from "./silent_hosts.ts";
 import { UnsentQueries } from "./unsent_queries.ts";
 
 /**
@@ -25,6 +27,7 @@ export const VERSION_3: DriverVersion = {
     patchQueries(sql);
     watchCloses(sql.options);
   },
+  wrapClient: recordingSilentHosts,
   configure(options, { runsUserStatements }) {
     // The driver fetches the array types on each new connection. This library's statements do not need them.
     if (!runsUserStatements) options.fetch_types = false;
