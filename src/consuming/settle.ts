@@ -7,10 +7,11 @@ import type { BoundConsumer } from "./consumer.ts";
 import { callOnDead, type ConsumeOutcome, report, reportUnprocessed } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
-import { Interrupted } from "./timeout.ts";
+import { HandlerTimeout, Interrupted } from "./timeout.ts";
 import { isInterruption, isLockConflict, isNoLongerNeeded, type PreparedMessage, runHandler } from "./execute.ts";
 import type { Worker } from "./worker.ts";
 import { minRerunWaitMs } from "../retry/backoff.ts";
+import { isThrown } from "../retry/control_errors.ts";
 import { countRerun } from "../retry/reruns.ts";
 
 const log = logger(["consuming"]);
@@ -36,10 +37,17 @@ export const DUE_NOW: Extract<FailureSettlement, { readonly kind: "parked" }> = 
  */
 const LOCK_CONFLICT_GRACE_MS = 10 * 60_000;
 
-/** Decides the settlement of a failed attempt. An interruption, early lock conflict or stale statement uses none. */
+/**
+ * Decides the settlement of a failed attempt. An interruption, early lock conflict or stale statement uses none. Nor
+ * does a timeout while commits wait for a standby, because they keep locks that the handler may need.
+ */
 export function decideOrRelease(attempt: InboxAttempt, error: unknown): FailureSettlement {
   const isReleased = isInterruption(error) || isLockConflict(error) && attempt.ageMs < LOCK_CONFLICT_GRACE_MS;
-  return isReleased ? decideRerun(attempt) : decideInboxSettlement(attempt, error);
+  return isReleased || isHeldUpByStandby(attempt, error) ? decideRerun(attempt) : decideInboxSettlement(attempt, error);
+}
+
+function isHeldUpByStandby({ consumer: { policy, storage } }: InboxAttempt, error: unknown): boolean {
+  return !policy.isOutside && isThrown(error, HandlerTimeout) && storage.standby.wasWaiting();
 }
 
 /** Parks a message for `waitMs` without using an attempt, or for longer if that keeps happening to it. */

@@ -1,8 +1,10 @@
 import type { Core } from "../core.ts";
 import type { WorkerReport } from "../operations/monitor/workers.ts";
 import { rejectionScope } from "../storage/shared/errors.ts";
+import { SLOW_COMMIT_MS } from "../storage/shared/standby_watch.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
+import { sharedTimers } from "../util/shared_timer.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 const log = logger(["relay"]);
@@ -61,7 +63,10 @@ export class Heartbeat implements AsyncDisposable {
       const report = JSON.stringify({ ...await this.#report(), databaseError })
         .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
       if (this.#stop.signal.aborted || clock.monotonic() - this.#rejectedAt < REJECTED_RETRY_MS) return;
-      await (this.#writing = storage.heartbeats.write(this.#worker, report, KEEP_MS, clock.now()));
+      const writing = this.#writing = storage.heartbeats.write(this.#worker, report, KEEP_MS, clock.now());
+      // This may be the only write of an idle worker, and so its only sign of a missing standby.
+      if (!await completesWithin(writing, SLOW_COMMIT_MS, sharedTimers)) void storage.standby.isWaiting();
+      await writing;
     } catch (error) {
       // The worker's own loop reports outages.
       if (rejectionScope(error) === undefined) {

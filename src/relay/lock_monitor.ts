@@ -43,7 +43,9 @@ export class LockMonitor {
     this.#lookedAt = this.#core.clock.monotonic();
     if (isLocked === this.#isLocked) return;
     this.#isLocked = isLocked;
-    if (isLocked) log.warn(`deliveries wait because {what}. ${LOCK_HINT}`, { what: describeLocks(locks) });
-    else log.info("the outbox's tables are no longer locked");
+    if (!isLocked) return log.info("the outbox's tables are no longer locked");
+    // The holder may be a commit that waits for a standby, and its session must then not be ended.
+    const hint = await this.#core.storage.standby.isWaiting() ? "Bring the synchronous standby back first" : LOCK_HINT;
+    log.warn(`deliveries wait because {what}. ${hint}`, { what: describeLocks(locks) });
   }
 }

@@ -24,6 +24,8 @@ export type FailureCause =
   | "locked"
   /** A request that needs little time has not finished. It probably waits for a lock, but the service does not say. */
   | "blocked"
+  /** Commits wait for a synchronous standby, which is down or cut off. */
+  | "standbyMissing"
   /** The service works, but its setup or the account's permissions allow no request of this kind. */
   | "misconfigured"
   /** The database works again, but has lost a session without closing its connection, as in a failover. */
@@ -60,6 +62,7 @@ const POLICY: Readonly<Record<FailureCause, readonly [Blame, description: string
   full: ["outage", "out of disk or memory"],
   locked: ["outage", "locked"],
   blocked: ["outage", "no reply in time, probably locked or overloaded"],
+  standbyMissing: ["outage", "commits wait for a synchronous standby"],
   misconfigured: ["outage", "wrong setup or permissions"],
   sessionGone: ["outage", "session lost"],
   gatewayError: ["either", "gateway error"],

@@ -36,7 +36,10 @@ export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Pr
     transaction?.abandon().catch(() => {});
     // Time spent waiting for the outbox's database is not the receiver's failure.
     const { kind, reason } = interruption;
-    if (kind === "timeout" && transaction?.isOpening) attempt.outcome = { kind: "databaseOutage", error: reason };
+    // While commits wait for a standby they keep their locks, which the receiver's statements may need.
+    if (kind === "timeout" && transaction && (transaction.isOpening || core.storage.standby.wasWaiting())) {
+      attempt.outcome = { kind: "databaseOutage", error: reason };
+    }
     if (kind === "timeout" && isAcknowledgementBlocked(attempt)) {
       return confirmBlocked(attempt, writeProbe).then(() => decide(core, attempt));
     }

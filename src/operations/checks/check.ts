@@ -14,6 +14,7 @@ import { owedCommand } from "../../util/command_line.ts";
 import { LOST_GUARD_HINT, lostGuards } from "../../util/lost_guards.ts";
 import { isInboxLocked, lastingLocks, namingLocks, withLockFinding } from "./locks.ts";
 import { messageFindings } from "./messages.ts";
+import { HIDDEN_COMMITS_NOTE, standbyFindings } from "./standby.ts";
 import { missedEventFindings } from "../missed/report.ts";
 
 /** Options of {@linkcode checkOutbox}. */
@@ -27,11 +28,14 @@ export interface CheckOutboxOptions {
 /** How long to wait for our own test notification. */
 const LISTEN_TIMEOUT_MS = 3_000;
 
+/** The findings that a healthy outbox can have. */
+const NOTES: readonly Finding[] = [XA_NOTE, HIDDEN_COMMITS_NOTE];
+
 /**
  * Diagnoses the declarations, database and running processes: waiting or dead deliveries and messages, locked tables,
  * missing privileges, migrations and indexes, row-level security, lagging sequences, blocked vacuuming, broken LISTEN,
- * clock skew, drivers that a guard cannot work with, and processes with different receivers. It stores nothing and runs
- * no application code. `docs/reference/checks.md` explains each finding.
+ * a missing synchronous standby, clock skew, drivers that a guard cannot work with, and processes with different
+ * receivers. It stores nothing and runs no application code. `docs/reference/checks.md` explains each finding.
  *
  * Invalid declarations are already rejected by `event`, `receiver` and `createOutbox`.
  *
@@ -51,7 +55,7 @@ const LISTEN_TIMEOUT_MS = 3_000;
  * ```
  */
 export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
-  return (await checkWithNotes(outbox, options)).filter((finding) => finding !== XA_NOTE);
+  return (await checkWithNotes(outbox, options)).filter((finding) => !NOTES.includes(finding));
 }
 
 /** Like `checkOutbox`, whose result must be empty when all is well, but with notes for a person to read. */
@@ -64,10 +68,13 @@ export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions
   return await withOutboxName(core.name, async () => {
     const locks = await lastingLocks(core, signal);
     signal?.throwIfAborted();
+    const standby = await standbyFindings(core, signal);
+    // Waiting commits keep their locks. The other checks could wait for those, and would advise ending the sessions.
+    if (standby.some(({ level }) => level === "error")) return standby;
     const wasLocked = locks.length > 0;
     const findings = await namingLocks(core, locks, () => allFindings(core, { now, signal, wasLocked }));
     const remaining = wasLocked ? await core.storage.operations.tableLocks() : [];
-    return sorted(await withLockFinding(core, remaining, findings, now));
+    return sorted([...await withLockFinding(core, remaining, findings, now), ...standby]);
   });
 }
 

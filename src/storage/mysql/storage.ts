@@ -7,6 +7,7 @@ import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts"
 import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
 import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
 import { registerPool } from "../shared/pool_identity.ts";
+import type { StorageStandby } from "../standby.ts";
 import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
@@ -59,6 +60,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   readonly operations: MysqlOperations;
   readonly inbox: MysqlInbox;
   readonly failover: StorageFailover;
+  readonly standby: StorageStandby;
   readonly #connections: Connections;
   readonly #tables: MysqlTables;
   readonly #migrator: MysqlMigrator;
@@ -75,6 +77,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.operations = new MysqlOperations(runner, connections);
     this.inbox = new MysqlInbox(runner, connections);
     this.failover = { isReadOnly: () => connections.isReadOnly(), onError: (error) => connections.onError(error) };
+    this.standby = connections.standby;
     this.capabilities = {
       singleWriter: false,
       maxConcurrency: 1_000,

@@ -1,4 +1,5 @@
 /** Runs callbacks in new transactions on the work pool: the caller's work, and this library's own writes. */
+import { cancelTimer, type SharedTimer } from "../../util/shared_timer.ts";
 import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../shared/deadline.ts";
 import type { GuardState } from "../shared/guard.ts";
 import { variants } from "../sql/statement.ts";
@@ -37,6 +38,7 @@ export async function runTransaction<Tx, R>(
   let confirmed: Promise<void> | undefined;
   let thrown: unknown = NOTHING_THROWN;
   let hasBegun = false;
+  let slowCommit: SharedTimer | undefined;
   const isCallerError = (error: unknown): boolean => error === thrown && !tracker.isOwnError(error);
   try {
     const result = await connections.transaction(async (begun, pool) => {
@@ -60,6 +62,7 @@ export async function runTransaction<Tx, R>(
         tracker.check();
         // Not awaited here, so that no statement can come between this check and COMMIT.
         if (tracker.isInDoubt) confirmed = begun.confirm?.();
+        slowCommit = connections.standby.timeCommit();
         return result;
       } catch (error) {
         thrown = error;
@@ -85,6 +88,7 @@ export async function runTransaction<Tx, R>(
     const isOwn = tracker.isOwnError(error) ? isConnectionLoss(error) : !isCallerError(error);
     throw await translateError(hasBegun ? "use the transaction" : "open a transaction", error, isOwn);
   } finally {
+    if (slowCommit !== undefined) cancelTimer(slowCommit);
     tracker.session?.unwatch();
   }
 }

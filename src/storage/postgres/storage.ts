@@ -10,6 +10,7 @@ import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
 import { registerPool } from "../shared/pool_identity.ts";
 import { latestClaims } from "../shared/settle.ts";
 import { SqlStorage } from "../sql/storage.ts";
+import type { StorageStandby } from "../standby.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
@@ -72,6 +73,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   readonly capabilities: Capabilities;
   readonly operations: PostgresOperations;
   readonly failover: StorageFailover;
+  readonly standby: StorageStandby;
   readonly inbox: PostgresInbox;
   readonly #runner: PostgresRunner;
   readonly #connections: Connections<Tx>;
@@ -94,6 +96,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.#channel = channelOf(schema);
     this.operations = new PostgresOperations(runner, schema);
     this.failover = connections.failover;
+    this.standby = connections.standby;
     this.inbox = new PostgresInbox(runner);
     this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
     // `yielding` holds no lock here, so there is nothing to re-enter.

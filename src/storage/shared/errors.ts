@@ -33,6 +33,10 @@ const STATES: Partial<Record<FailureCause, readonly [state: string, remedy: stri
   full: ["is full", "free disk space or raise its limit"],
   locked: ["has a locked table", "wait for the maintenance or transaction that holds the lock, or end it"],
   blocked: ["did not finish the statement in time", "look for a locked table or an overloaded server"],
+  standbyMissing: [
+    "waits for a synchronous standby",
+    "bring the standby back, and do not cancel the commits that wait",
+  ],
   misconfigured: ["rejects the request", "check the role's privileges, and that all migrations are applied"],
   sessionGone: ["has lost the transaction's session", "this is expected after a failover"],
   serverTimeout: ["cancelled the statement", "nothing was changed"],

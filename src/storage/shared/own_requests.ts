@@ -10,7 +10,7 @@ import { isInstance } from "../../util/realm.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_timer.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
 import { LockConflict } from "../inbox.ts";
-import type { Storage } from "../storage.ts";
+import type { Backend } from "../backend.ts";
 import { isFatal, serverTimeoutOf } from "./driver_errors.ts";
 import { databaseError, mayBeOutage, rejectionScope } from "./errors.ts";
 
@@ -19,7 +19,7 @@ const log = logger(["storage"]);
 /** Far longer than a healthy request, and shorter than the wait after which a relay reports an unexplained stall. */
 const BLOCKED_AFTER_MS = 15_000;
 
-type Database = Pick<Storage, "address" | "capabilities">;
+type Database = Pick<Backend, "address" | "capabilities" | "standby">;
 
 /**
  * Turns a failure to open a transaction into an outage. Two errors stay as they are, because waiting cannot fix them:
@@ -45,7 +45,7 @@ function outageError({ address }: Database, what: string, cause: FailureCause, e
 
 /**
  * Reports one kind of a worker's requests when the database has answered none of them for a while. A statement can wait
- * for a lock for many minutes before it fails, and until then nothing else would show why work has stopped.
+ * for a lock or a standby for many minutes, and until it fails nothing else would show why work has stopped.
  */
 export class RequestWatch {
   readonly #storage: Database;
@@ -83,17 +83,26 @@ export class RequestWatch {
 
   #restart(): void {
     if (this.#timer) cancelTimer(this.#timer);
-    this.#timer = this.#pending > 0 ? startTimer(BLOCKED_AFTER_MS, this.#report) : undefined;
+    this.#timer = this.#pending > 0 ? startTimer(BLOCKED_AFTER_MS, this.#onOverdue) : undefined;
   }
 
-  readonly #report = (): void => {
-    const error = outageError(this.#storage, this.#what, "blocked");
-    this.#outage.blocked.set(this, error);
-    log.warn("still waiting to {what} after {seconds} seconds ({error}); run {command} to find a locked table", {
+  readonly #onOverdue = (): void => void this.#report();
+
+  async #report(): Promise<void> {
+    const overdue = outageError(this.#storage, this.#what, "blocked");
+    const { blocked } = this.#outage;
+    blocked.set(this, overdue);
+    const isStandbyMissing = await this.#storage.standby.isWaiting();
+    const error = isStandbyMissing ? outageError(this.#storage, this.#what, "standbyMissing") : overdue;
+    // The request may have ended in the meantime.
+    if (blocked.get(this) === overdue) blocked.set(this, error);
+    // The storage has logged what to do about a standby. It cannot ask the server if waiting commits fill its pool.
+    const advice = isStandbyMissing ? "" : "; run {command} to find a locked table or a missing standby";
+    log.warn(`still waiting to {what} after {seconds} seconds ({error})${advice}`, {
       what: this.#what,
       seconds: BLOCKED_AFTER_MS / 1000,
       error: errorType(error),
       command: owedCommand("check"),
     });
-  };
+  }
 }

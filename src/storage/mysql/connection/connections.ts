@@ -42,6 +42,8 @@ import { type PoolName, Pools } from "./pools.ts";
 import { readSetup, requireSafeSetup } from "./requirements.ts";
 import { StartingDatabase } from "./starting_database.ts";
 import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } from "./managed_transaction.ts";
+import { StandbyWatch } from "../../shared/standby_watch.ts";
+import { inspectStandby } from "../standby.ts";
 
 /** The pool and timeout of a session's statements. */
 export type SessionKind = keyof typeof SESSION_KINDS;
@@ -83,6 +85,10 @@ class LeftoverState extends TypeError {}
  */
 export class Connections {
   readonly tables: MysqlTables;
+  readonly standby: StandbyWatch = new StandbyWatch({
+    address: () => this.address,
+    inspect: () => inspectStandby(this.session("inspect the database", "work, short timeout")),
+  });
   /** Set by the storage, to explain a missing table. */
   pendingMigrations: () => Promise<readonly Migration[]> = () => Promise.resolve([]);
   readonly #deadlineMs: number;
@@ -171,8 +177,11 @@ export class Connections {
       throw await this.translateError(what, error);
     };
     return {
-      ...sessionOver((...args) => this.#withConnection(pool, deadlineMs, (send) => send(...args)).catch(translate)),
-      atomically: (work) => this.#atomically(pool, deadlineMs, work).catch(translate),
+      ...sessionOver((text, options) => {
+        const run = () => this.#withConnection(pool, deadlineMs, (send) => send(text, options)).catch(translate);
+        return options.isWrite ? this.standby.guard(what, run) : run();
+      }),
+      atomically: (work) => this.standby.guard(what, () => this.#atomically(pool, deadlineMs, work).catch(translate)),
     };
   }
 
@@ -211,7 +220,7 @@ export class Connections {
   /** Begins a transaction for the application's work. Call `recordTransactionEnd` once it is over. */
   async begin(what: string, idleMs?: number): Promise<ManagedTransaction> {
     try {
-      const tx = await this.#begin("work", xaCommands(), idleMs);
+      const tx = await this.standby.guard(what, () => this.#begin("work", xaCommands(), idleMs));
       this.#openTransactions++;
       return tx;
     } catch (error) {
@@ -278,6 +287,7 @@ export class Connections {
    * Otherwise each would fail a request in turn, and the application would keep returning them to the pool.
    */
   onError(error: unknown): void {
+    if (error instanceof NoAnswer) this.standby.onUnanswered();
     if (isReadOnly(error)) this.#evict(`${WRITABLE} and not @@transaction_read_only`);
     else if (error instanceof NoAnswer) this.#evict("select 1");
   }
@@ -306,6 +316,7 @@ export class Connections {
 
   /** Closes the pools that a factory made. */
   async close(): Promise<void> {
+    this.standby.close();
     await this.#pools.close(this.#deadlineMs);
   }
 

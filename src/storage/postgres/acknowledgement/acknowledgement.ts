@@ -1,6 +1,6 @@
 import { WorkFailed } from "../../../errors.ts";
 import { blameFor } from "../../../util/failure_policy.ts";
-import { sharedTimers } from "../../../util/shared_timer.ts";
+import { cancelTimer, sharedTimers } from "../../../util/shared_timer.ts";
 import { completesWithin } from "../../../util/timeout.ts";
 import type { Answer, Settlement } from "../../settlement.ts";
 import { NoAnswer } from "../../shared/deadline.ts";
@@ -49,6 +49,7 @@ export class PostgresAcknowledgement<Tx> implements Acknowledgement<Tx> {
     // From here on, a session that is gone may have committed.
     tracker.session?.unwatch();
     if (tracker.session?.goneWith) throw connections.translateError(what, tracker.databaseFailure);
+    const slowCommit = connections.standby.timeCommit();
     try {
       return await this.#finish(settlements);
     } catch (error) {
@@ -61,6 +62,8 @@ export class PostgresAcknowledgement<Tx> implements Acknowledgement<Tx> {
       }
       // This session was connected, so a refusal to connect came from another server, such as that of a foreign table.
       throw databaseError(what, connections.address, reason, { ...failure!, cause: "unknown" });
+    } finally {
+      cancelTimer(slowCommit);
     }
   }
 
@@ -138,6 +141,7 @@ export class PostgresAcknowledgement<Tx> implements Acknowledgement<Tx> {
         if (await settlesWithin(ending, ABORT_STEP_TIMEOUT_MS)) return;
       }
       connections.endLater(terminateBackend, terminateBackend.bind(session));
+      if (scope.isKept) connections.standby.onUnanswered();
       transaction.begun.cut?.();
     }
     await settlesWithin(ending, ABORT_STEP_TIMEOUT_MS);

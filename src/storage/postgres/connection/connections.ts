@@ -11,7 +11,7 @@ import { logger } from "../../../util/log.ts";
 import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
-import type { Begun, Client, FirstStatement, Parameter, Row, Session, Statement } from "../drivers/client.ts";
+import type { Begun, Client, FirstStatement, Parameter, Row, Run, Session, Statement } from "../drivers/client.ts";
 import {
   adaptClient,
   configureClient,
@@ -40,6 +40,9 @@ import { PrepareSetting } from "./prepare_setting.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { UrlSource } from "./url_source.ts";
+import { StandbyWatch } from "../../shared/standby_watch.ts";
+import { NO_STANDBY, type StandbyState } from "../../standby.ts";
+import { inspectStandby, mayWrite } from "./standby.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */
 const DRAIN_TIMEOUT_SECONDS = 10;
@@ -74,6 +77,10 @@ export class Connections<Tx> {
   /** The response timeout. */
   readonly deadlineMs: number;
   readonly failover: Failover = new Failover(this);
+  readonly standby: StandbyWatch = new StandbyWatch({
+    address: () => this.address,
+    inspect: (timeoutMs) => this.#inspectStandby(timeoutMs),
+  });
   /** Whether the database has one connection, so that a transaction blocks every other statement. */
   readonly isSingle: boolean;
   readonly #source: Source<Tx> | UrlSource<Tx>;
@@ -207,6 +214,7 @@ export class Connections<Tx> {
     commit: CommitMode = "synchronous",
   ): Promise<readonly Row[]> {
     if (this.#relayPools === null) return await this.onWorkPool(what, statement, parameters);
+    if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);
     const work = this.#work;
     try {
       const rows = await this.#relayPools.run(statement, parameters, commit);
@@ -218,8 +226,11 @@ export class Connections<Tx> {
       if (this.#relayPools.isOwnLockTimeout(error)) {
         throw databaseError(what, this.address, error, { cause: "locked", code: codeOf(error) });
       }
-      // Whatever silenced the relay's connection has probably cut off the work pool too.
-      if (causeOf(error) === "noReply") this.lost(work);
+      if (causeOf(error) === "noReply") {
+        this.standby.onUnanswered();
+        // Whatever silenced the relay's connection has probably cut off the work pool too.
+        this.lost(work);
+      }
       throw this.translateError(what, error);
     }
   }
@@ -234,12 +245,14 @@ export class Connections<Tx> {
     parameters: readonly Parameter[],
     deadlineMs: number = this.deadlineMs,
   ): Promise<readonly Row[]> {
+    if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);
     const pool = this.#work;
     const run = () =>
       withDeadline(pool.run(statement, parameters, false, deadlineMs), deadlineMs, () => this.#isFull(pool));
     try {
       return await this.#whileUsing(pool, () => retryStaleSession(() => retrySerializationFailure(run)));
     } catch (error) {
+      if (causeOf(error) === "noReply") this.standby.onUnanswered();
       if (isConnectionBroken(error)) this.lost(pool);
       throw this.translateError(what, error);
     }
@@ -250,7 +263,8 @@ export class Connections<Tx> {
    * slot; transactions that have not begun move to the new pool.
    */
   transaction<R>(work: (tx: Begun<Tx>, pool: Client<Tx>) => Promise<R>, options: TransactionOptions = {}): Promise<R> {
-    return this.#transactionOn(this.#work, work, options).catch((error) => {
+    const running = this.standby.guard("open a transaction", () => this.#transactionOn(this.#work, work, options));
+    return running.catch((error) => {
       if (error instanceof PoolReplaced) return this.transaction(work, options);
       throw error;
     });
@@ -280,6 +294,7 @@ export class Connections<Tx> {
         return retryStaleSession(run, () => isOpen);
       });
     } catch (error) {
+      if (isOpen && causeOf(error) === "noReply") this.standby.onUnanswered();
       if (isConnectionBroken(error) && !isCallerError(error)) this.lost(pool, isOpen);
       throw error;
     } finally {
@@ -323,6 +338,7 @@ export class Connections<Tx> {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.failover.close();
+    this.standby.close();
     if (this.#factory === null) return this.#work.release();
     for (const pool of this.#draining) pool.end(1).catch(() => {});
     this.#draining.clear();
@@ -341,6 +357,16 @@ export class Connections<Tx> {
     for (const ending of this.#pendingTerminations.splice(0)) {
       this.onRelayPool("end a hung session", ...ending).catch(() => this.#pendingTerminations.push(ending));
     }
+  }
+
+  /** With `timeoutMs`, a silent connection does not count as lost, because the request that was slow reports that. */
+  async #inspectStandby(timeoutMs: number | undefined): Promise<StandbyState> {
+    if (this.isSingle) return NO_STANDBY;
+    const run: Run = (statement, parameters) =>
+      timeoutMs === undefined
+        ? this.onWorkPool("inspect the database", statement, parameters)
+        : this.#work.run(statement, parameters, false, timeoutMs);
+    return await inspectStandby(run, () => this.#workDriver ?? this.#source);
   }
 
   /** Whether our transactions occupy all of the pool's connections. */

@@ -1,0 +1,53 @@
+import type { Core } from "../../core.ts";
+import { rejectionScope } from "../../storage/shared/errors.ts";
+import { describeStandbyWait, NO_STANDBY, STANDBY_HINT, type StandbyState } from "../../storage/standby.ts";
+import { realSleep } from "../../util/clock.ts";
+import type { Finding } from "./finding.ts";
+
+/** A standby may be reconnecting, or a long statement may have only just begun to commit. */
+const CONFIRM_AFTER_MS = 1_000;
+
+/** Applies to a healthy cluster too. */
+export const HIDDEN_COMMITS_NOTE: Finding = {
+  id: "D009",
+  level: "info",
+  what: "this role cannot see whether other roles' commits wait for the synchronous standby, so that was not checked",
+  hint: "Run the check with the relay's role, or grant pg_read_all_stats to this one",
+};
+
+const CANCELLED_COMMITS: Finding = {
+  id: "D010",
+  level: "info",
+  what: "the query_timeout of postgres.js cancels a commit that waits for the synchronous standby",
+  hint: "Use statement_timeout instead: a cancelled commit is reported as successful, although a failover can lose it",
+};
+
+/** Returns one error if commits wait for a synchronous standby, and otherwise notes. */
+export async function standbyFindings(core: Core, signal: AbortSignal | undefined): Promise<Finding[]> {
+  let state = await inspect(core);
+  if (state.wait !== null) {
+    await realSleep(CONFIRM_AFTER_MS, signal);
+    signal?.throwIfAborted();
+    state = await inspect(core);
+  }
+  const { wait, hidesOtherRoles, cancelsCommits } = state;
+  if (wait !== null) {
+    return [{
+      id: "D009",
+      level: "error",
+      what: describeStandbyWait(wait),
+      hint: `${STANDBY_HINT}. No other checks were run`,
+    }];
+  }
+  return [...hidesOtherRoles ? [HIDDEN_COMMITS_NOTE] : [], ...cancelsCommits ? [CANCELLED_COMMITS] : []];
+}
+
+async function inspect({ storage }: Core): Promise<StandbyState> {
+  try {
+    return await storage.standby.inspect();
+  } catch (error) {
+    // A hardened server may deny access to its lists of sessions and standbys.
+    if (rejectionScope(error) !== undefined) return { ...NO_STANDBY, hidesOtherRoles: true };
+    throw error;
+  }
+}

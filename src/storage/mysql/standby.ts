@@ -1,0 +1,39 @@
+/** Asks MySQL whether commits wait for a semi-synchronous replica; see `StandbyWatch`. */
+import { realSleep } from "../../util/clock.ts";
+import { NO_STANDBY, type StandbyState } from "../standby.ts";
+import type { MysqlSession } from "./session.ts";
+import { sql } from "./sql.ts";
+
+/** On a busy server, some commit is always waiting for a moment. */
+const SAMPLE_GAP_MS = 2_000;
+
+/** The counters of semi-synchronous replication, which any account may read. */
+interface Counters {
+  /** The start of the names of its variables. The older plugin says `master` instead of `source`. */
+  readonly prefix: string;
+  readonly confirmedCommits: string;
+  readonly isDisconnected: boolean;
+}
+
+/** Implements `StorageStandby.inspect`. Commits wait if they do so in two samples, and none was confirmed in between. */
+export async function inspectStandby(session: MysqlSession): Promise<StandbyState> {
+  const first = await countersIfWaiting(session);
+  if (first === null) return NO_STANDBY;
+  await realSleep(SAMPLE_GAP_MS);
+  const second = await countersIfWaiting(session);
+  if (second?.confirmedCommits !== first.confirmedCommits) return NO_STANDBY;
+  return { ...NO_STANDBY, wait: { setting: `${second.prefix}_enabled = ON`, isDisconnected: second.isDisconnected } };
+}
+
+async function countersIfWaiting(session: MysqlSession): Promise<Counters | null> {
+  const rows = await session.query(sql`show global status like 'Rpl_semi_sync_%'`);
+  const status = new Map(rows.map(([name, value]) => [name!.toLowerCase(), value!]));
+  const prefix = ["rpl_semi_sync_source", "rpl_semi_sync_master"]
+    .find((prefix) => Number(status.get(`${prefix}_wait_sessions`)) > 0);
+  if (prefix === undefined) return null;
+  return {
+    prefix,
+    confirmedCommits: status.get(`${prefix}_yes_tx`)!,
+    isDisconnected: status.get(`${prefix}_clients`) === "0",
+  };
+}

@@ -1,0 +1,42 @@
+/** What a storage knows about the standby, or replica, that must confirm each commit before it becomes visible. */
+
+/** Commits wait for a synchronous standby. */
+export interface StandbyWait {
+  /** The server's setting that makes them wait, with its value. */
+  readonly setting: string;
+  /** Whether no such standby is known to be connected. */
+  readonly isDisconnected: boolean;
+}
+
+/** The result of {@linkcode StorageStandby.inspect}. */
+export interface StandbyState {
+  /** Null if the server has no synchronous standby, or that standby keeps up. */
+  readonly wait: StandbyWait | null;
+  /** Whether the server has one, and this role cannot see if other roles' commits wait for it. */
+  readonly hidesOtherRoles: boolean;
+  /** Whether the server has one, and the driver is set to cancel a slow COMMIT. */
+  readonly cancelsCommits: boolean;
+}
+
+/** The state of a database that needs no standby to commit. */
+export const NO_STANDBY: StandbyState = { wait: null, hidesOtherRoles: false, cancelsCommits: false };
+
+/** Finds out whether commits wait for a synchronous standby. */
+export interface StorageStandby {
+  /** Asks the server. Takes no locks, writes nothing, and works before migrating. */
+  inspect(): Promise<StandbyState>;
+  /** Asks the server, and logs the start and end of a wait. Resolves to false if there is no prompt answer. */
+  isWaiting(): Promise<boolean>;
+  /** The latest result of `isWaiting`, which is kept up to date during a wait. Sends nothing. */
+  wasWaiting(): boolean;
+}
+
+/** What to do about a wait. */
+export const STANDBY_HINT: string = "Bring the standby back, or change that setting; work resumes by itself. " +
+  "Do not cancel the commits or end their sessions: they would become visible although a failover can lose them";
+
+/** Describes a wait for the log and for `check`. */
+export function describeStandbyWait({ setting, isDisconnected }: StandbyWait): string {
+  const state = isDisconnected ? "is not connected" : "does not confirm them";
+  return `commits wait for a synchronous standby that ${state} (${setting})`;
+}
