@@ -19,6 +19,7 @@ import { erasureMutants } from "./erasure.ts";
 import { retryMutants } from "./retry.ts";
 import { ruleMutants } from "./rules.ts";
 import { sqliteMutants } from "./sqlite.ts";
+import { standbyMutants } from "./standby.ts";
 
 /** All mutants. Add one for each new fence, compare-and-set or lock in `src/`. */
 export const MUTANTS: readonly Mutant[] = [
@@ -42,4 +43,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...dismissMutants,
   ...erasureMutants,
   ...diagnosisMutants,
+  ...standbyMutants,
 ];

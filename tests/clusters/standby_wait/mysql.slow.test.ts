@@ -1,0 +1,56 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { createPool } from "mysql2/promise";
+import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
+import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { queryOnce } from "../../support/mysql.ts";
+import { startMysql } from "../../support/mysql_server.ts";
+import { startRelay } from "../../support/relay.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { Booked, Placed, untilWarned } from "./application.ts";
+
+it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit stays invisible", async () => {
+  const logs = await recordLogs();
+  const options = ["--plugin-load-add=semisync_source.so", "--rpl-semi-sync-source-timeout=100000000"];
+  await using server = await startMysql({ options });
+  const setWaiting = (value: "on" | "off") =>
+    queryOnce(server.url, `set global rpl_semi_sync_source_enabled = ${value}`);
+  const calls: string[] = [];
+  const book = receiver(Placed, "book", async (order, ctx) => {
+    calls.push("book");
+    await ctx.transaction();
+    await fire(ctx, Booked(order));
+    await setWaiting("on");
+  });
+  const storage = mysqlStorage((options) => createPool({ uri: server.url, ...options }));
+  await using outbox = createOutbox({
+    storage,
+    receivers: [book, receiver(Booked, "charge", () => void calls.push("charge"))],
+  });
+  await storage.migrate();
+  assert.deepEqual(await checkOutbox(outbox), []);
+  await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
+  await using _relay = await startRelay(outbox);
+  await using _wait = { [Symbol.asyncDispose]: async () => void await setWaiting("off") };
+
+  await untilWarned(
+    logs,
+    /commits wait for a synchronous standby that is not connected \(rpl_semi_sync_source_enabled/,
+  );
+  assert.deepEqual((await checkOutbox(outbox)).map(({ id, level }) => `${level} ${id}`), ["error D009"]);
+  await untilWarned(logs, /receiver book lost the connection/);
+  // The relay may have killed the session, or closed its connection first. Neither ends the wait.
+  const committing = "select id from information_schema.processlist where info like 'xa commit%'";
+  for (const { id } of await queryOnce(server.url, committing)) await queryOnce(server.url, `kill ${id}`);
+  assert.equal((await queryOnce(server.url, "select id from owed_events")).length, 1);
+  await assert.rejects(outbox.transaction(() => Promise.resolve()), /waits for a synchronous standby/);
+
+  await setWaiting("off");
+  const succeeded = "select id from owed_deliveries where status = 'succeeded' and attempts = 1";
+  await waitFor(async () => (await queryOnce(server.url, succeeded)).length === 2, {
+    what: "both deliveries",
+    everyMs: 100,
+  });
+  assert.deepEqual(calls, ["book", "charge"]);
+});

@@ -1,0 +1,111 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const OVERDUE = "tests/clusters/standby_wait/overdue_commit.test.ts";
+const OTHERS = "tests/clusters/standby_wait/other_requests.test.ts";
+const DIAGNOSIS = "tests/clusters/standby_wait/diagnosis.test.ts";
+const MYSQL = "tests/clusters/standby_wait/mysql.slow.test.ts";
+
+const RECEIVER = "of a receiver .* a factory of pg";
+const NO_FURTHER_WRITE = "no further write.* a factory of pg";
+const GUARD = "if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);";
+
+/** Commits that wait for a synchronous standby: what keeps them invisible, bounds their number, and names the cause. */
+export const standbyMutants: readonly Mutant[] = [
+  ...mutantsOf("src/storage/postgres/statements/acknowledge.ts", OTHERS, [
+    [
+      "Standby: a waiting COMMIT is not interrupted",
+      "and not (${isCommitSent} and ${HAS_SYNCHRONOUS_STANDBY})",
+      "and ${isCommitSent} is not null",
+      RECEIVER,
+      OVERDUE,
+    ],
+    [
+      "Standby: a COMMIT that has yet to wait is not interrupted",
+      "${isCommitSent} and ${HAS_SYNCHRONOUS_STANDBY}",
+      "${isCommitSent} and ${activity}.wait_event = 'SyncRep'",
+      "left alone even before",
+    ],
+    ["Standby: without one, a COMMIT is interrupted", " and ${HAS_SYNCHRONOUS_STANDBY})", ")", "but without such"],
+  ]),
+  ...mutantsOf("src/storage/postgres/acknowledgement/acknowledgement.ts", OVERDUE, [
+    [
+      "Standby: a hung statement is interrupted",
+      "isCommitSent: scope.isKept",
+      "isCommitSent: true",
+      "hung statement",
+      OTHERS,
+    ],
+    [
+      "Standby: a receiver's overdue commit stops writes",
+      "if (scope.isKept) connections.standby.onUnanswered();",
+      "",
+      RECEIVER,
+    ],
+  ]),
+  ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", OTHERS, [
+    [
+      "Standby: a waiting commit is not a stalled session",
+      "and activity.wait_event = 'ClientRead'",
+      "",
+      "stalled sessions",
+    ],
+  ]),
+  ...mutantsOf("src/storage/postgres/connection/connections.ts", OVERDUE, [
+    [
+      "Standby: an overdue commit stops writes",
+      'if (isOpen && causeOf(error) === "noReply") this.standby.onUnanswered();',
+      "",
+      NO_FURTHER_WRITE,
+    ],
+    ["Standby: claims are refused", `${GUARD}\n    const work =`, "const work =", NO_FURTHER_WRITE],
+    ["Standby: other writes are refused", `${GUARD}\n    const pool =`, "const pool =", NO_FURTHER_WRITE],
+  ]),
+  ...mutantsOf("src/delivery/completer/commit.ts", OTHERS, [
+    ["Standby: a receiver's timeout uses no attempt", " || core.storage.standby.wasWaiting()", "", "hung statement"],
+  ]),
+  ...mutantsOf("src/consuming/settle.ts", OTHERS, [
+    [
+      "Standby: a consumer's timeout uses no attempt",
+      " || isHeldUpByStandby(attempt, error)",
+      "",
+      "a consumer's timeout",
+    ],
+  ]),
+  ...mutantsOf("src/storage/postgres/connection/standby.ts", DIAGNOSIS, [
+    ["Standby: check finds one that is not connected", "hasSlowCommit || !isConnected", "hasSlowCommit", "any role"],
+    [
+      "Standby: check finds one that confirms nothing",
+      "hasSlowCommit || !isConnected",
+      "!isConnected",
+      "confirms nothing",
+    ],
+    [
+      "Standby: one whose state is hidden counts as connected",
+      "standby.sync_state is null or ",
+      "",
+      "confirms nothing",
+    ],
+  ]),
+  ...mutantsOf("src/storage/shared/own_requests.ts", DIAGNOSIS, [
+    ["Standby: an overdue request names it", "await this.#storage.standby.isWaiting()", "false", "instead of a lock"],
+  ]),
+  ...mutantsOf("src/relay/lock_monitor.ts", DIAGNOSIS, [
+    [
+      "Standby: no advice to end a waiting session",
+      "await this.#core.storage.standby.isWaiting()",
+      "false",
+      "replaces the lock",
+    ],
+  ]),
+  ...mutantsOf("src/maintenance/heartbeat.ts", DIAGNOSIS, [
+    ["Standby: a slow heartbeat asks the server", "void storage.standby.isWaiting()", "void 0", "an idle consumer"],
+  ]),
+  ...mutantsOf("src/storage/mysql/standby.ts", MYSQL, [
+    [
+      "Standby: MySQL's waiting commits are found",
+      "if (first === null) return",
+      "if (first !== undefined) return",
+      "on MySQL",
+    ],
+  ]),
+];
