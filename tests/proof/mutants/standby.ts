@@ -5,8 +5,8 @@ const OTHERS = "tests/clusters/standby_wait/other_requests.test.ts";
 const DIAGNOSIS = "tests/clusters/standby_wait/diagnosis.test.ts";
 const MYSQL = "tests/clusters/standby_wait/mysql.slow.test.ts";
 
-const RECEIVER = "of a receiver .* a factory of pg";
-const NO_FURTHER_WRITE = "no further write.* a factory of pg";
+const RECEIVER = "of a receiver stays invisible";
+const NO_FURTHER_WRITE = "no further write";
 const GUARD = "if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);";
 
 /** Commits that wait for a synchronous standby: what keeps them invisible, bounds their number, and names the cause. */
