@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { createPool } from "mysql2/promise";
 import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
+import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
@@ -37,9 +38,10 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
   await untilWarned(
     logs,
     /commits wait for a synchronous standby that is not connected \(rpl_semi_sync_source_enabled/,
+    DEADLINE_MS,
   );
   assert.deepEqual((await checkOutbox(outbox)).map(({ id, level }) => `${level} ${id}`), ["error D009"]);
-  await untilWarned(logs, /receiver book lost the connection/);
+  await untilWarned(logs, /receiver book lost the connection/, DEADLINE_MS);
   // The relay may have killed the session, or closed its connection first. Neither ends the wait.
   const committing = "select id from information_schema.processlist where info like 'xa commit%'";
   for (const { id } of await queryOnce(server.url, committing)) await queryOnce(server.url, `kill ${id}`);
