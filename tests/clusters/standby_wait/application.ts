@@ -52,7 +52,6 @@ export function warnings(logs: Logs, pattern: RegExp): string[] {
   return logs.lines("warning").filter((line) => pattern.test(line));
 }
 
-/** `extraMs` is the real time that must pass first. */
-export async function untilWarned(logs: Logs, pattern: RegExp, extraMs: number = 0): Promise<void> {
-  await waitFor(() => warnings(logs, pattern).length, { what: `a warning that matches ${pattern}`, extraMs });
+export async function untilWarned(logs: Logs, pattern: RegExp): Promise<void> {
+  await waitFor(() => warnings(logs, pattern).length, { what: `a warning that matches ${pattern}` });
 }

@@ -5,6 +5,7 @@ import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { passDeadlines } from "../../support/manual_time.ts";
 import { queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
@@ -35,15 +36,17 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
   await using _relay = await startRelay(outbox);
   await using _wait = { [Symbol.asyncDispose]: async () => void await setWaiting("off") };
 
+  const committing = "select id from information_schema.processlist where info like 'xa commit%'";
+  const isWaiting = async () => calls.length > 0 && (await queryOnce(server.url, committing)).length > 0;
+  await waitFor(isWaiting, { what: "the commit to wait", everyMs: 100 });
   await untilWarned(
     logs,
     /commits wait for a synchronous standby that is not connected \(rpl_semi_sync_source_enabled/,
-    DEADLINE_MS,
   );
   assert.deepEqual((await checkOutbox(outbox)).map(({ id, level }) => `${level} ${id}`), ["error D009"]);
-  await untilWarned(logs, /receiver book lost the connection/, DEADLINE_MS);
-  // The relay may have killed the session, or closed its connection first. Neither ends the wait.
-  const committing = "select id from information_schema.processlist where info like 'xa commit%'";
+  await passDeadlines(DEADLINE_MS);
+  await untilWarned(logs, /receiver book lost the connection/);
+  // The relay kills a session that it has given up, unless the connection was closed first. Neither ends the wait.
   for (const { id } of await queryOnce(server.url, committing)) await queryOnce(server.url, `kill ${id}`);
   assert.equal((await queryOnce(server.url, "select id from owed_events")).length, 1);
   await assert.rejects(outbox.transaction(() => Promise.resolve()), /waits for a synchronous standby/);
