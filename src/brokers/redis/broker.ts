@@ -8,7 +8,7 @@ import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { causeOf } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
-import { checkPrivateMembers, reconnect, socketErrorOf } from "./ioredis.ts";
+import { checkPrivateMembers, reconnect, refreshSlots, sentinelAdvice, socketErrorOf } from "./ioredis.ts";
 
 /**
  * The required part of a Redis client. An `ioredis` client fits as is. Wrap other clients:
@@ -151,8 +151,12 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   };
 }
 
-/** Tests the connection without a message, so that a failure is certainly an outage. Replaces a silent connection. */
+/**
+ * Tests the connection without a message, so that a failure is certainly an outage. Replaces a silent connection, and
+ * lets a cluster client find a new primary.
+ */
 async function ping(client: RedisClient): Promise<void> {
+  await refreshSlots(client);
   try {
     await callWithTimeout(client, "PING");
   } catch (error) {
@@ -160,7 +164,9 @@ async function ping(client: RedisClient): Promise<void> {
     // These causes prove no outage: the Redis user, a proxy or a client wrapper may just not allow PING.
     if (cause === "misconfigured" || cause === "unknown") return;
     if (cause === "noReply") reconnect(client);
-    const failure = new Error(describeRedisError(error), { cause: underlyingError(client, error) });
+    const failure = new Error(describeRedisError(error) + sentinelAdvice(client), {
+      cause: underlyingError(client, error),
+    });
     throw withFailureCause(failure, beforeSending(cause));
   }
 }

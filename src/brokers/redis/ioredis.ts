@@ -1,6 +1,8 @@
 // Adapts to the options of an ioredis client. Other clients pass through unchanged.
 import { type EventEmitter, once } from "node:events";
+import { withFailureCause } from "../../util/failure_policy.ts";
 import { checkMembers } from "../../util/lost_guards.ts";
+import { completesWithin, untilAborted } from "../../util/timeout.ts";
 import { timeouts } from "../shared/timeouts.ts";
 
 /** See `RedisClient`, whose module imports this one. */
@@ -18,6 +20,8 @@ interface Ioredis extends Client, EventEmitter {
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
     readonly retryStrategy?: unknown;
+    readonly sentinels?: unknown;
+    readonly sentinelCommandTimeout?: number;
   };
   readonly status?: string;
   /** The latest socket. */
@@ -27,6 +31,8 @@ interface Ioredis extends Client, EventEmitter {
   /** The commands that have been sent and not answered. */
   readonly commandQueue?: { toArray(): { readonly command: Command }[] };
   connect(): Promise<void>;
+  /** Only a cluster client has it. */
+  refreshSlotsCache?(done: () => void): void;
   disconnect(reconnect: boolean): void;
   pipeline(): { callBuffer(...command: string[]): { exec(): Promise<[[error: Error | null, reply: unknown]]> } };
 }
@@ -51,14 +57,54 @@ export async function untilWritable(client: Client): Promise<void> {
   const ioredis = client as Ioredis;
   const { options, status = "ready" } = ioredis;
   if (options?.enableOfflineQueue !== false || status === "ready") return;
-  // With lazyConnect, nothing has started the connection. A failure is reported by the error event.
-  if (status === "wait") ioredis.connect().catch(() => {});
+  connectIfLazy(ioredis);
   const signal = AbortSignal.timeout(timeouts.redisReplyMs);
   try {
     await once(ioredis, "ready", { signal });
   } catch (error) {
     throw signal.aborted ? new Error(`no connection within ${timeouts.redisReplyMs / 1000} seconds`) : error;
   }
+}
+
+/**
+ * Gives a Sentinel client time to find its primary. ioredis needs ten seconds to give up on a lost host, which is more
+ * than a command may take, and a new client would start with the same host again.
+ *
+ * @throws {Error} if it is still searching when the time is up
+ */
+export async function untilPrimaryFound(client: Client, signal: AbortSignal): Promise<void> {
+  const ioredis = client as Ioredis;
+  if (!ioredis.options?.sentinels) return;
+  connectIfLazy(ioredis);
+  if (ioredis.status !== "connecting") return;
+  // If the search ends in a failure, the first command reports it.
+  const ended = new Promise((resolve) => ioredis.once("connect", resolve).once("close", resolve).once("end", resolve));
+  if (await completesWithin(untilAborted(ended, signal), timeouts.silenceMs)) return;
+  const reason = `no Sentinel led to the primary within ${timeouts.silenceMs / 1000} seconds${sentinelAdvice(client)}`;
+  throw withFailureCause(new Error(reason), "noReply");
+}
+
+/** The end of an error's message, if the client may be waiting for a silent Sentinel without a time limit. */
+export function sentinelAdvice(client: Client): string {
+  const { options, status } = client as Ioredis;
+  const mayWaitForever = options?.sentinels && !options.sentinelCommandTimeout && status === "connecting";
+  return mayWaitForever ? "; give ioredis sentinelCommandTimeout, so that it skips a silent Sentinel" : "";
+}
+
+/** With lazyConnect, nothing has started the connection. A failure is reported by the error event. */
+function connectIfLazy(ioredis: Ioredis): void {
+  if (ioredis.status === "wait") ioredis.connect().catch(() => {});
+}
+
+/**
+ * Makes a cluster client look up which nodes are the primaries. By itself, it does so after an error, but never after
+ * silence. It would keep writing to a replaced primary, which confirms and discards those messages if it wakes up.
+ */
+export async function refreshSlots(client: Client): Promise<void> {
+  const ioredis = client as Ioredis;
+  if (typeof ioredis.refreshSlotsCache !== "function") return;
+  // If no node answers, the next command reports it.
+  await completesWithin(new Promise<void>((done) => ioredis.refreshSlotsCache!(done)), timeouts.redisReplyMs);
 }
 
 /** Why the client's latest socket failed, if it did. Its commands only report a timeout or too many retries. */

@@ -6,7 +6,7 @@ import { DEFAULT_PREFIX, describeRedisError, type RedisClient, requirePrefix } f
 import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
 import { causeOf } from "./causes.ts";
 import { ConsumerGroup, type Entry } from "./consumer_group.ts";
-import { untilWritable } from "./ioredis.ts";
+import { untilPrimaryFound, untilWritable } from "./ioredis.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 /**
@@ -110,7 +110,6 @@ async function consumeUntilClosed(
     // An unhandled error event could crash the process. The next command fails too, but may only time out.
     connection.on?.("error", (error) => connectionError = error);
     connections.push(connection);
-    await untilWritable(connection);
     return connection;
   };
   const failed = new AbortController();
@@ -121,10 +120,14 @@ async function consumeUntilClosed(
     const groups = [];
     for (const queue of queues) {
       const stream = prefix + queue.topic;
-      const group = new ConsumerGroup({ commands, reading: await open(), queue, stream, worker, minIdleMs });
-      await group.create();
-      groups.push(group);
+      groups.push(new ConsumerGroup({ commands, reading: await open(), queue, stream, worker, minIdleMs }));
     }
+    // Together, because each connection may have to get past the same silent Sentinel.
+    await Promise.all(connections.map(async (connection) => {
+      await untilPrimaryFound(connection, signal);
+      await untilWritable(connection);
+    }));
+    for (const group of groups) await group.create();
     status.up();
     const results = await Promise.allSettled(groups.map(async (group) => {
       try {
