@@ -8,6 +8,7 @@ import {
   withConnectionCleanup,
 } from "./amqplib.ts";
 import { causeOf } from "./causes.ts";
+import { StalledTopics } from "./stalled_topics.ts";
 import { beforeSending, type FailureCause } from "../../util/failure_policy.ts";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
@@ -152,6 +153,8 @@ const OVERSIZED = /message size \d+ is larger than (?:configured )?max size (\d+
 const MAX_TOPIC_BYTES = 255;
 
 const BLOCKED = "it blocks publishers because of a disk or memory alarm";
+const STALLED =
+  "it answers, but does not confirm this topic's messages; a queue may have lost the majority of its nodes";
 
 type Confirmed = (error?: unknown, returned?: string) => void;
 
@@ -165,6 +168,7 @@ class Sender {
   /** The callbacks of unconfirmed messages, mapped to those messages. */
   readonly #waiting = new Map<Confirmed, OutgoingMessage>();
   readonly #returned = new Map<string, string>();
+  readonly #stalledTopics: StalledTopics;
   readonly #isReplaceable: boolean;
   /** Aborts once every message is confirmed, including those whose callers have stopped waiting. */
   #watching: AbortController | undefined;
@@ -176,6 +180,7 @@ class Sender {
     this.#channel = channel;
     this.#exchange = exchange;
     this.#name = name;
+    this.#stalledTopics = new StalledTopics(name);
     channel.on("return", ({ fields, properties }) => {
       this.#returned.set(returnKeyOf(properties?.messageId, fields?.routingKey), String(fields?.replyText));
     });
@@ -214,13 +219,20 @@ class Sender {
     return replyWithin(timeouts.silenceMs, "a declaration", declaring);
   }
 
-  /** Fails the waiting messages if the connection goes silent. The default heartbeat takes up to three minutes. */
+  /**
+   * Fails the waiting messages if the connection goes silent, which the default heartbeat takes up to three minutes to
+   * notice, or if the server answers and does not confirm them.
+   */
   #watch(): AbortController {
     const watching = new AbortController();
     const ping = async (): Promise<void> => {
       const confirms = this.#confirms;
       // The reply may be queued behind many messages, so a failed ping is ignored if confirms arrived meanwhile.
       await this.#declareExchange().catch((error) => this.#confirms > confirms || Promise.reject(error));
+      // The channel stays open: it works, and its other topics may too.
+      for (const [confirmed, { topic }] of this.#waiting) {
+        if (this.#stalledTopics.checkWaiting(topic)) confirmed(unavailable(this.#name, "noReply", STALLED));
+      }
     };
     keepPinging(ping, watching.signal).catch((error) => {
       this.#stopWatching();
@@ -265,6 +277,7 @@ class Sender {
         // RabbitMQ returns an unroutable message just before confirming it, so the entry belongs to this publish.
         // Remove it even if the caller has stopped waiting.
         const reason = this.#takeReturned(id, topic);
+        this.#stalledTopics.onConfirmed(topic);
         if (++this.#confirms === this.#published) this.#stopWatching();
         confirmed(error && this.#confirmError(topic, error), reason);
       });
