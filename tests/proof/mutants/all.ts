@@ -1,3 +1,4 @@
+import { brokerClusterMutants } from "./broker_clusters.ts";
 import { circuitBreakerMutants } from "./circuit_breaker.ts";
 import { connectionMutants } from "./connections.ts";
 import { databaseClusterMutants } from "./database_clusters.ts";
@@ -43,5 +44,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...dismissMutants,
   ...erasureMutants,
   ...diagnosisMutants,
+  ...brokerClusterMutants,
   ...standbyMutants,
 ];

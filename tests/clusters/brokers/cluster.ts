@@ -1,0 +1,59 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { freePort } from "../../support/free_port.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import type { ServerProcess } from "../server_process.ts";
+
+/** One machine of a cluster. Its servers fail together. */
+export interface Host {
+  /** The port that clients are given, on 127.0.0.1. */
+  readonly port: number;
+  readonly servers: readonly ServerProcess[];
+}
+
+/** A running cluster, as the scenarios see it. Disposal kills it. */
+export interface Cluster extends AsyncDisposable {
+  readonly hosts: readonly Host[];
+  /** Waits until every host has joined, and every copy of the topic has caught up. */
+  untilHealthy(topic: string): Promise<void>;
+  /** The host that takes the topic's writes. */
+  leaderOf(topic: string): Promise<Host>;
+  /** The hosts among which a majority is needed. By default, all of them. */
+  voters?(): Promise<Host[]>;
+  /** The bodies of the topic's messages in the broker's order, read with the broker's own client. */
+  read(topic: string): Promise<string[]>;
+  /** Cuts the links between a host and the others until the result is called. Clients still reach every host. */
+  isolate?(host: Host): () => void;
+}
+
+/** A kind of cluster, and the example for it in the guide to brokers. */
+export interface ClusterKind {
+  /** The heading above the example. */
+  readonly name: string;
+  start(): Promise<Cluster>;
+  /** Whether the guide warns that a crash of the leader loses the messages that it had not replicated. */
+  readonly losesUnreplicated?: boolean;
+}
+
+/** A folder for a cluster's files, removed after the servers that are added to the stack later. */
+export function clusterFolder(cleanup: AsyncDisposableStack): string {
+  const folder = mkdtempSync(join(tmpdir(), "owed-cluster-"));
+  cleanup.defer(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
+  return folder;
+}
+
+export function freePorts(count: number): Promise<number[]> {
+  return Promise.all(Array.from({ length: count }, () => freePort()));
+}
+
+/** Like `waitFor`, for a question that a cluster may fail to answer while it forms. */
+export async function waitForCluster<T>(what: string, ask: () => Promise<T>): Promise<NonNullable<T>> {
+  let cause: unknown;
+  const answer = () => ask().catch((error) => void (cause = error));
+  try {
+    return await waitFor(answer, { what, everyMs: 250, extraMs: 60_000 });
+  } catch (error) {
+    throw new Error(`${(error as Error).message}; the last error was ${cause}`);
+  }
+}

@@ -1,0 +1,4 @@
+import { natsCluster } from "./nats_cluster.ts";
+import { clusterSuite } from "./scenarios.ts";
+
+clusterSuite(natsCluster);

@@ -1,0 +1,81 @@
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type JetStreamManager, jetstreamManager } from "@nats-io/jetstream";
+import { connect } from "@nats-io/transport-node";
+import { installPackage } from "../../support/debian.ts";
+import { ServerProcess } from "../server_process.ts";
+import { clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
+
+const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats-server" };
+const STREAM = "facts";
+
+/** Three servers with JetStream. Each is named after its port. */
+export const natsCluster: ClusterKind = {
+  name: "NATS cluster",
+  async start() {
+    installPackage(NATS);
+    await using cleanup = new AsyncDisposableStack();
+    const folder = clusterFolder(cleanup);
+    const [ports, routePorts, httpPorts] = [await freePorts(3), await freePorts(3), await freePorts(3)];
+    const routes = JSON.stringify(routePorts.map((port) => `nats://127.0.0.1:${port}`));
+    const hosts = ports.map((port, index): Host => {
+      const path = join(folder, `${port}.conf`);
+      writeFileSync(
+        path,
+        `server_name: "${port}"
+        listen: "127.0.0.1:${port}"
+        http: "127.0.0.1:${httpPorts[index]}"
+        jetstream { store_dir: "${folder}/${port}" }
+        cluster { name: test, listen: "127.0.0.1:${routePorts[index]}", routes: ${routes} }\n`,
+      );
+      const server = new ServerProcess({ program: NATS.program, args: ["-c", path], logPath: `${path}.log` });
+      cleanup.use(server).start();
+      return { port, servers: [server] };
+    });
+
+    const untilServersAreHealthy = async () => {
+      for (const port of httpPorts) {
+        await waitForCluster("a server to be healthy", async () => {
+          const response = await fetch(`http://127.0.0.1:${port}/healthz`);
+          return (await response.json()).status === "ok";
+        });
+      }
+    };
+    const ask = <T>(what: string, question: (manager: JetStreamManager) => Promise<T>) =>
+      waitForCluster(what, async () => {
+        const connection = await connect({ servers: `127.0.0.1:${ports[0]}` });
+        return await jetstreamManager(connection).then(question).finally(() => connection.close());
+      });
+    const leaderName = () =>
+      ask("the stream's replicas to be current", async ({ streams }) => {
+        const { leader, replicas = [] } = (await streams.info(STREAM)).cluster!;
+        return replicas.filter(({ current }) => current).length === 2 ? leader : undefined;
+      });
+    await untilServersAreHealthy();
+    // The leader can place a stream only on servers whose statistics it has received.
+    await ask("the cluster to place a stream", async ({ streams }) => {
+      await streams.add({ name: "probe", num_replicas: 3 });
+      return await streams.delete("probe");
+    });
+    const owned = cleanup.move();
+    return {
+      hosts,
+      async untilHealthy() {
+        await untilServersAreHealthy();
+        await leaderName();
+      },
+      leaderOf: async () => hosts[ports.indexOf(Number(await leaderName()))]!,
+      read: (topic) =>
+        ask("the stream's messages", async ({ streams }) => {
+          const { first_seq, last_seq } = (await streams.info(STREAM)).state;
+          const bodies: string[] = [];
+          for (let seq = first_seq; seq <= last_seq; seq++) {
+            const message = await streams.getMessage(STREAM, { seq });
+            if (message?.subject === `${STREAM}.${topic}`) bodies.push(message.string());
+          }
+          return bodies;
+        }),
+      [Symbol.asyncDispose]: () => owned.disposeAsync(),
+    };
+  },
+};

@@ -1,0 +1,21 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const STALLED = "tests/brokers/rabbitmq/stalled_topic.test.ts";
+
+/** Mutants of the code that gets past a silent node of a Redis or RabbitMQ cluster. */
+export const brokerClusterMutants: readonly Mutant[] = [
+  ...mutantsOf("src/brokers/redis/broker.ts", "tests/clusters/brokers/redis_cluster.test.ts", [
+    ["Redis Cluster: the publisher leaves a silent primary", "await refreshSlots(client);", "", "leader is frozen"],
+  ]),
+  ...mutantsOf("src/brokers/redis/subscription.ts", "tests/clusters/brokers/redis_sentinel.slow.test.ts", [
+    ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],
+  ]),
+  ...mutantsOf("src/brokers/rabbitmq/broker.ts", STALLED, [
+    ["RabbitMQ: a stalled topic is reported", "this.#stalledTopics.checkWaiting(topic)", "false", "no confirms"],
+    ["RabbitMQ: a confirm ends a stall", "this.#stalledTopics.onConfirmed(topic);", "", "no confirms"],
+  ]),
+  ...mutantsOf("src/brokers/rabbitmq/stalled_topics.ts", STALLED, [
+    ["RabbitMQ: a stall is logged once", "state.isLogged = true;", "", "no confirms"],
+    ["RabbitMQ: a late confirm is no stall", "now - state.since < timeouts.silenceMs", "false", "no confirms"],
+  ]),
+];
