@@ -100,9 +100,10 @@ export async function inTransaction<R>(
     hasBegun = true;
     return work(scope);
   };
+  // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
+  const run = (): Promise<R> => ownTransaction(core ?? { storage } as Core, begin, undefined, onEnded);
   try {
-    // TxScope requires a Core, but only firing needs more than its storage, and HandlerContext.fireIn rejects that.
-    return await ownTransaction(core ?? { storage } as Core, begin, undefined, onEnded);
+    return await storage.standby.guard("open a transaction", run);
   } catch (error) {
     throw hasBegun || !worker.claims.outage.stop ? error : openingError(storage, error);
   }

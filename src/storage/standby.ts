@@ -27,8 +27,15 @@ export interface StorageStandby {
   inspect(): Promise<StandbyState>;
   /** Asks the server, and logs the start and end of a wait. Resolves to false if there is no prompt answer. */
   isWaiting(): Promise<boolean>;
-  /** The latest result of `isWaiting`, which is kept up to date during a wait. Sends nothing. */
+  /** The server's latest answer to `isWaiting`, which is kept up to date during a wait. Sends nothing. */
   wasWaiting(): boolean;
+  /**
+   * Runs a worker's write, unless a request has timed out and commits still wait.
+   *
+   * @param what completes "Cannot ..."
+   * @throws {DatabaseUnreachable} in place of the write
+   */
+  guard<R>(what: string, write: () => Promise<R>): Promise<R>;
 }
 
 /** What to do about a wait. */

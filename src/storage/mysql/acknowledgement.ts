@@ -41,7 +41,8 @@ export async function acknowledge<Tx>(
   within: MysqlTransaction<Tx> | undefined,
 ): Promise<Acknowledgement<Tx> | null> {
   const { tables } = connections;
-  const own = within === undefined ? await connections.begin(OPENING, timeoutMs) : undefined;
+  const begin = () => connections.begin(OPENING, timeoutMs);
+  const own = within === undefined ? await connections.standby.guard(OPENING, begin) : undefined;
   own?.watch(connections);
   const outer = within ?? new MysqlTransaction<Tx>(connections, own!, {});
   const session = outer.sessionFor(OPENING);

@@ -130,6 +130,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   async rememberSuccesses(now?: Instant): Promise<void> {
     const { byRanges, rememberSuccesses } = this.#statements;
     const what = "record the last successes";
+    await this.#connections.standby.admitWrite(what);
     await withSettings(this.#connections, byRanges, what, (run) => query(run, rememberSuccesses, { now }));
   }
 
@@ -179,7 +180,9 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     const { arm: rule, maxRows } = request;
     const settings = pruneSettingsOf(request, now);
     const { byIndexes, lockPrunable, prune, prunePart } = this.#statements;
-    return await withSettings(this.#connections, byIndexes, "prune events", async (run) => {
+    const what = "prune events";
+    await this.#connections.standby.admitWrite(what);
+    return await withSettings(this.#connections, byIndexes, what, async (run) => {
       const lockedEventIds = (await query(run, lockPrunable, { eventIds: ids })).map(({ id }) => id);
       if (lockedEventIds.length === 0) return { events: 0, deliveries: 0 };
       const [deleted] = part === null

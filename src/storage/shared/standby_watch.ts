@@ -31,8 +31,9 @@ export interface StandbySource {
  * after a request was slow.
  *
  * A commit that waits keeps its session even after the client has given up and closed the connection. Each further
- * write would leave one more, until the server accepts no connection. So once a request has timed out, writes are
- * refused for as long as the server says that commits wait.
+ * write would leave one more, until the server accepts no connection. So once a request has timed out, the writes of
+ * relays and consumers are refused for as long as the server says that commits wait. The application's own transactions
+ * are never refused: they may only read, or not need the standby.
  */
 export class StandbyWatch implements StorageStandby {
   readonly #source: StandbySource;
@@ -47,7 +48,7 @@ export class StandbyWatch implements StorageStandby {
     this.#source = source;
   }
 
-  /** Whether writes must call `admitWrite` first. */
+  /** Whether `admitWrite` has anything to check. A hot path tests this to avoid a promise. */
   get isGuarding(): boolean {
     return this.#isGuarding;
   }
@@ -84,11 +85,10 @@ export class StandbyWatch implements StorageStandby {
    * @throws {DatabaseUnreachable} if commits wait
    */
   async admitWrite(what: string): Promise<void> {
-    if (!await this.isWaiting()) return;
+    if (!this.#isGuarding || !await this.isWaiting()) return;
     throw databaseError(what, this.#source.address(), undefined, { cause: "standbyMissing", code: "" });
   }
 
-  /** Starts a write at once, unless it needs `admitWrite` first. */
   guard<R>(what: string, write: () => Promise<R>): Promise<R> {
     return this.#isGuarding ? this.admitWrite(what).then(write) : write();
   }
@@ -114,7 +114,8 @@ export class StandbyWatch implements StorageStandby {
   /** @param wait undefined if the server did not say */
   #record(wait: StandbyWait | null | undefined): void {
     this.#asking = undefined;
-    this.#wasWaiting = Boolean(wait);
+    // The application's waiting commits may fill the pool, so no answer does not mean that the wait has ended.
+    if (wait !== undefined) this.#wasWaiting = wait !== null;
     if (this.#recheck !== undefined) cancelTimer(this.#recheck);
     if (this.#isClosed) return;
     const address = this.#source.address();

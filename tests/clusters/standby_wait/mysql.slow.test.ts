@@ -49,7 +49,9 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
   // The relay kills a session that it has given up, unless the connection was closed first. Neither ends the wait.
   for (const { id } of await queryOnce(server.url, committing)) await queryOnce(server.url, `kill ${id}`);
   assert.equal((await queryOnce(server.url, "select id from owed_events")).length, 1);
-  await assert.rejects(outbox.transaction(() => Promise.resolve()), /waits for a synchronous standby/);
+  const announcing = storage.inbox.announce("billing", [{ topic: Placed.name, version: 1 }]);
+  await assert.rejects(announcing, /waits for a synchronous standby/);
+  assert.equal(await outbox.transaction(() => "the application is not refused"), "the application is not refused");
 
   await setWaiting("off");
   const succeeded = "select id from owed_deliveries where status = 'succeeded' and attempts = 1";

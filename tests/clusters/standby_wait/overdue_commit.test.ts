@@ -44,7 +44,7 @@ describe("a commit that waits for the standby beyond its deadline", () => {
     await waitFor(async () => hasGivenUp() || await primary.count(`${schema}.work`), { what: "the relay to give up" });
     assert.equal(await primary.count(`${schema}.work`), 0);
     assert.equal(await primary.count(`${schema}.events`), 1);
-    await assert.rejects(outbox.transaction((tx) => fire(tx, Placed({ id: 2 }))), REFUSED);
+    await assert.rejects(deliverPending(outbox), REFUSED);
 
     await primary.endWait();
     await waitFor(async () => await primary.count(`${schema}.deliveries`) === 0, { what: "both deliveries" });
@@ -105,7 +105,7 @@ describe("a commit that waits for the standby beyond its deadline", () => {
       await primary.untilCommitWaits();
       await passDeadlines(DEADLINE_MS);
       await unknown;
-      await assert.rejects(place(4), REFUSED);
+      await outbox.transaction((tx) => runOn(tx.client, "select 'the application can still read'"));
       await assert.rejects(deliverPending(outbox), REFUSED);
       await assert.rejects(storage.inbox.announce("billing", [{ topic: Placed.name, version: 1 }]), REFUSED);
       assert.equal((await storage.health()).receivers[0]?.owed, 1);

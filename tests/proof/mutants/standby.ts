@@ -60,6 +60,14 @@ export const standbyMutants: readonly Mutant[] = [
     ["Standby: claims are refused", `${GUARD}\n    const work =`, "const work =", NO_FURTHER_WRITE],
     ["Standby: other writes are refused", `${GUARD}\n    const pool =`, "const pool =", NO_FURTHER_WRITE],
   ]),
+  ...mutantsOf("src/consuming/execute.ts", OVERDUE, [
+    [
+      "Standby: a consumer opens no transaction",
+      'storage.standby.guard("open a transaction", run)',
+      "run()",
+      "of a consumer stays",
+    ],
+  ]),
   ...mutantsOf("src/delivery/completer/commit.ts", OTHERS, [
     ["Standby: a receiver's timeout uses no attempt", " || core.storage.standby.wasWaiting()", "", "hung statement"],
   ]),

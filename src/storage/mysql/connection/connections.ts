@@ -220,7 +220,7 @@ export class Connections {
   /** Begins a transaction for the application's work. Call `recordTransactionEnd` once it is over. */
   async begin(what: string, idleMs?: number): Promise<ManagedTransaction> {
     try {
-      const tx = await this.standby.guard(what, () => this.#begin("work", xaCommands(), idleMs));
+      const tx = await this.#begin("work", xaCommands(), idleMs);
       this.#openTransactions++;
       return tx;
     } catch (error) {

@@ -61,6 +61,7 @@ async function openTransaction<Tx>(
   // Some drivers send this together with BEGIN.
   const first: FirstStatement | undefined = single && success && [writeSuccess, writeSuccess.bind(single), prepare];
 
+  if (connections.standby.isGuarding) await connections.standby.admitWrite("open a transaction");
   const requestedAt = performance.now();
   let pool: Client<Tx>;
   const scope = await hold<Begun<Tx>>((body) =>

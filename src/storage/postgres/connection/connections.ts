@@ -263,8 +263,7 @@ export class Connections<Tx> {
    * slot; transactions that have not begun move to the new pool.
    */
   transaction<R>(work: (tx: Begun<Tx>, pool: Client<Tx>) => Promise<R>, options: TransactionOptions = {}): Promise<R> {
-    const running = this.standby.guard("open a transaction", () => this.#transactionOn(this.#work, work, options));
-    return running.catch((error) => {
+    return this.#transactionOn(this.#work, work, options).catch((error) => {
       if (error instanceof PoolReplaced) return this.transaction(work, options);
       throw error;
     });
