@@ -39,6 +39,7 @@ export class ConfirmingSender {
 
   /** Returns one result per record: the client's error, or undefined for success. Never throws. */
   async send(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    if (isIdempotent(producer)) warnOnce(this, "idempotent", null, () => warnOfIdempotence(this.#broker));
     if (records.length === 1) return [await this.#sendOne(producer, topic, records[0]!)];
     if (this.#seesTries === undefined) {
       // One record shows whether batches can be confirmed, without the risk of having to repeat one.
@@ -64,13 +65,17 @@ export class ConfirmingSender {
     return records.map((record) => resent.get(record));
   }
 
-  /** Sends different keys concurrently. A record waits for the previous one of its key, and fails if that one does. */
+  /**
+   * Sends different keys concurrently. A record waits for the previous one of its key, and fails if that one does. An
+   * idempotent producer's records all wait for each other, so that none takes the sequence number of one that retries.
+   */
   #sendSingly(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<unknown[]> {
     const latest = new Map<string | null, Promise<unknown>>();
     return Promise.all(records.map((record) => {
       const send = (): Promise<unknown> => this.#sendOne(producer, topic, record);
-      const result = latest.get(record.key)?.then((error) => error ?? send()) ?? send();
-      if (record.key !== null) latest.set(record.key, result);
+      const queue = isIdempotent(producer) ? "every record" : record.key;
+      const result = latest.get(queue)?.then((error) => error ?? send()) ?? send();
+      if (queue !== null) latest.set(queue, result);
       return result;
     }));
   }
@@ -78,7 +83,8 @@ export class ConfirmingSender {
   async #sendOne(producer: KafkaProducer, topic: string, record: KafkaRecord): Promise<unknown> {
     try {
       const { assignments, acknowledged } = await this.#observe(producer, topic, [record]);
-      // The client silently drops a record whose partition is not in the topic's metadata.
+      // The client silently drops a record whose partition is not in the topic's metadata. Without a try that
+      // was seen, an empty reply proves nothing: a fake producer may return one.
       const wasDropped = assignments.length > 0 && acknowledged?.size === 0;
       if (!wasDropped) return undefined;
       return new Error(
@@ -105,6 +111,22 @@ export class ConfirmingSender {
     const acknowledged = Array.isArray(reply) ? new Set(reply.map((entry) => entry?.partition)) : undefined;
     return { assignments, acknowledged };
   }
+}
+
+/**
+ * After a failed request, an idempotent producer gives its sequence numbers to the next records, although Kafka may have
+ * stored the request. Kafka then acknowledges those records as duplicates, and does not store them.
+ */
+function isIdempotent(producer: KafkaProducer): boolean {
+  return (producer as { isIdempotent?(): boolean }).isIdempotent?.() === true;
+}
+
+function warnOfIdempotence(broker: string): void {
+  log.warn(
+    "the producer of {broker} is idempotent, with which kafkajs can lose the messages that follow a failed request. " +
+      "Remove that option; owed's consumers skip duplicates without it",
+    { broker },
+  );
 }
 
 function warnOfSingleSends(broker: string): void {

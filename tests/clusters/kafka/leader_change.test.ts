@@ -88,6 +88,31 @@ describe("kafkajs on three mock brokers", () => {
     assert.deepEqual(numbersIn(await cluster.read(TOPIC)), range(0, 62));
   });
 
+  it("resends one record at a time, and warns once, if the producer is idempotent", async () => {
+    const logs = await recordLogs();
+    await using cluster = await startKafkaCluster(TOPIC);
+    const producer = cluster.producer();
+    let inFlight = 0;
+    let mostInFlight = 0;
+    const broker = kafkaBroker({
+      ...producer,
+      // A producer that really is idempotent cannot start, because the mock has no controller.
+      ...{ isIdempotent: cluster.producer({ idempotent: true }).isIdempotent },
+      send(record) {
+        mostInFlight = Math.max(mostInFlight, ++inFlight);
+        return producer.send(record).finally(() => inFlight--);
+      },
+    });
+    await sendNumbers(broker, range(0, 60));
+    await cluster.moveLeader(TOPIC, 0, 2);
+    await sendNumbers(broker, range(60, 60));
+    assert.deepEqual(numbersIn(await cluster.read(TOPIC)), range(0, 120));
+    assert.equal(mostInFlight, 1);
+    const [warning, ...others] = logs.problems("publishing");
+    assert.match(warning!, /producer of kafka is idempotent.* Remove that option/);
+    assert.deepEqual(others, []);
+  });
+
   it("loses nothing behind a wrapper that returns no result", async () => {
     await using cluster = await startKafkaCluster(TOPIC);
     const producer = cluster.producer();

@@ -14,7 +14,8 @@ export const kafkaMutants: readonly Mutant[] = [
     ["unseen tries end batching", "if (this.#seesTries) return", "return", "copies the messages"],
     ["batching does not resume", "this.#seesTries !== false && ", "", "a wrapper split"],
     ["a wrapper's reduce is not a try", "? partitions : undefined", "? partitions : partitions", "copies the messages"],
-    ["a key's records are resent in turn", "if (record.key !== null)", "if (false)", "keeps each key's order"],
+    ["a key's records are resent in turn", "if (queue !== null)", "if (false)", "keeps each key's order"],
+    ["an idempotent producer resends in turn", 'isIdempotent(producer) ? "every record" : ', "", "is idempotent"],
     ["a record without a partition fails", "if (!wasDropped) ", "", "a missing partition"],
   ]),
   ...mutantsOf("src/brokers/kafka/kafkajs_connection.ts", TOPICS, [
