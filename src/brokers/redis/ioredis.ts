@@ -88,7 +88,7 @@ export async function untilPrimaryFound(client: Client, signal: AbortSignal): Pr
 export function sentinelAdvice(client: Client): string {
   const { options, status } = client as Ioredis;
   const mayWaitForever = options?.sentinels && !options.sentinelCommandTimeout && status === "connecting";
-  return mayWaitForever ? "; give ioredis sentinelCommandTimeout, so that it skips a silent Sentinel" : "";
+  return mayWaitForever ? "; if a Sentinel is silent, give ioredis sentinelCommandTimeout to skip it" : "";
 }
 
 /** With lazyConnect, nothing has started the connection. A failure is reported by the error event. */

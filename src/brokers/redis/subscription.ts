@@ -127,6 +127,7 @@ async function consumeUntilClosed(
       await untilPrimaryFound(connection, signal);
       await untilWritable(connection);
     }));
+    if (signal.aborted) return;
     for (const group of groups) await group.create();
     status.up();
     const results = await Promise.allSettled(groups.map(async (group) => {

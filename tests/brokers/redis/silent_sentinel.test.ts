@@ -42,6 +42,16 @@ describe("a Sentinel that accepts connections and never answers", () => {
     );
   });
 
+  it("does not fail a subscription that is stopped meanwhile", async () => {
+    await using sentinel = await silentServer();
+    const stop = new AbortController();
+    let wasReady = false;
+    const subscription = redisSubscription(() => (stop.abort(), clientOf(sentinel)));
+    const options = { concurrency: 1, signal: stop.signal, onReady: () => wasReady = true };
+    await subscription.run([{ topic: "order.placed", name: "billing" }], () => Promise.resolve(), options);
+    assert.equal(wasReady, false);
+  });
+
   it("fails a publisher with the same advice", async () => {
     await using sentinel = await silentServer();
     const client = clientOf(sentinel);
