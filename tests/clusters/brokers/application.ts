@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import postgres from "postgres4";
 import { checkOutbox, createOutbox, type EventDefinition, fire, type Outbox, publish } from "../../../mod.ts";
@@ -73,6 +74,26 @@ export class Application implements AsyncDisposable {
     const worker = this.#cleanup.use(startProcess(new URL("worker.ts", import.meta.url), { args, env }));
     this.#workers.set(role, worker);
     return worker;
+  }
+
+  /**
+   * Starts the consumer as a supervisor would, and resolves once it is ready. `runConsumer` rejects if its broker is
+   * unavailable at startup, as it is until a failover has ended. Any other end fails the test.
+   */
+  async superviseConsumer(hosts: readonly Host[]): Promise<void> {
+    let consumer: StartedProcess;
+    let hasEnded: boolean;
+    const start = () => {
+      hasEnded = false;
+      consumer = this.start("consumer", hosts);
+      void consumer.exited.then(() => hasEnded = true);
+    };
+    start();
+    await this.until("the consumer to subscribe", () => {
+      if (!hasEnded) return consumer.stdout.includes("ready");
+      assert.match(this.logOf("consumer"), /Cannot subscribe to /);
+      start();
+    });
   }
 
   startFiring(): void {

@@ -12,7 +12,7 @@ const partition: Scenario = {
     const majorityFirst = listed.toReversed();
     late.start("publisher", majorityFirst);
     late.startFiring();
-    await late.start("consumer", majorityFirst).line(/^ready$/);
+    await late.superviseConsumer(majorityFirst);
     await late.untilProgress();
     heal();
   },

@@ -1,7 +1,14 @@
+import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { it } from "node:test";
 import { LISTEN_QUEUE, redisSentinel } from "./redis_clusters.ts";
 import { clusterSuite, runScenario, SCENARIO_LIMIT } from "./scenarios.ts";
+
+function withDefaults(example: string): string {
+  const setting = /sentinelCommandTimeout: \d+/;
+  assert.match(example, setting);
+  return example.replace(setting, "");
+}
 
 clusterSuite(redisSentinel);
 
@@ -19,7 +26,6 @@ it(
         for (const socket of sockets) socket.on("error", () => {});
         using _closing = { [Symbol.dispose]: () => sockets.forEach((socket) => socket.destroy()) };
 
-        const withDefaults = (example: string) => example.replace(/sentinelCommandTimeout: \d+/, "");
         late.start("publisher", listed, withDefaults);
         late.startFiring();
         await late.start("consumer", listed, withDefaults).line(/^ready$/);

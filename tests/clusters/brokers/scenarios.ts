@@ -1,5 +1,4 @@
 /** The faults that every broker's cluster is put through. Each test starts its own cluster. */
-import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Application } from "./application.ts";
 import { checkGuarantees } from "./checker.ts";
@@ -138,7 +137,7 @@ async function untilBothProgress({ running, late, listed }: Scene): Promise<void
   await running.untilProgress();
   late.start("publisher", listed);
   late.startFiring();
-  await late.start("consumer", listed).line(/^ready$/);
+  await late.superviseConsumer(listed);
   await late.untilProgress();
 }
 
@@ -149,23 +148,12 @@ async function freezeAndThaw(scene: Scene, host: Host): Promise<void> {
 }
 
 /** Waits until both applications report the lack of a majority, and then brings the lost hosts back. */
-async function restartOnceReported({ cluster, running, late, listed }: Scene, lost: readonly Host[]): Promise<void> {
+async function restartOnceReported({ running, late, listed }: Scene, lost: readonly Host[]): Promise<void> {
   await untilOutageIsReported(running);
 
   late.start("publisher", listed);
   late.startFiring();
-  const consumer = late.start("consumer", listed);
-  let hasEnded = false;
-  void consumer.exited.then(() => hasEnded = true);
-  await untilOutageIsReported(late);
-
-  lost.forEach(restart);
-  await cluster.untilHealthy(late.topic);
-  // A consumer that cannot subscribe at startup may wait, or end with an error for its supervisor to act on.
-  await late.until("the consumer to subscribe or end", () => hasEnded || consumer.stdout.includes("ready"));
-  if (!hasEnded) return;
-  assert.match(late.logOf("consumer"), /Cannot subscribe to /);
-  await late.start("consumer", listed).line(/^ready$/);
+  await Promise.all([late.superviseConsumer(listed), untilOutageIsReported(late).then(() => lost.forEach(restart))]);
 }
 
 /** Waits until both the publisher's log and `check` name a cause. */

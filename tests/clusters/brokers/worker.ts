@@ -31,5 +31,5 @@ if (role === "publisher") {
   });
   await runConsumer(consumer("billing", { outbox, handlers: { [Counted.name]: record } }), subscription, options);
 }
-// The examples do not export their clients, so these cannot be closed.
+// Each example has its own way to close its clients.
 process.exit(0);
