@@ -10,7 +10,7 @@ import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
 import { serverTimeoutOf } from "../../shared/driver_errors.ts";
 import { TRIM_INTERVAL_MS } from "../../shared/pool_trimmer.ts";
 import { SlotList } from "../../../util/slot_list.ts";
-import { text } from "../../sql/columns.ts";
+import { flag, text } from "../../sql/columns.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
@@ -19,6 +19,7 @@ import {
   isStalePlan,
   isStartupOptionError,
 } from "../drivers/errors.ts";
+import { HAS_SYNCHRONOUS_STANDBY } from "../statements/fragments/session.ts";
 import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
 import { retrySerializationFailure } from "./retry.ts";
@@ -36,6 +37,10 @@ const PINNED =
 /**
  * Commits without waiting for the WAL flush. A claim undone by a server crash is harmless: the row is still owed. An
  * outcome cannot survive without its claim, because the WAL is written in order.
+ *
+ * It is not used on a server with a synchronous standby. There, a restart or a cancel makes the commits visible that
+ * were waiting for the standby. A synchronous claim returns only once the standby has those too, so that no event is
+ * delivered that a failover can still lose.
  */
 const ASYNCHRONOUS = "-c synchronous_commit=off";
 
@@ -43,7 +48,11 @@ const ASYNCHRONOUS = "-c synchronous_commit=off";
 const CHECK_PINNED = statement({
   name: "pinned",
   sql: (_, columns) => `select ${columns}`,
-  columns: { enableSort: text("current_setting('enable_sort')"), lockTimeout: text("current_setting('lock_timeout')") },
+  columns: {
+    enableSort: text("current_setting('enable_sort')"),
+    lockTimeout: text("current_setting('lock_timeout')"),
+    hasStandby: flag(HAS_SYNCHRONOUS_STANDBY),
+  },
 });
 
 /** How long a pool is bypassed after the server refused its only connection. */
@@ -93,6 +102,8 @@ export class RelayPools<Tx> {
   #isPinned = true;
   /** False if the application has set `lock_timeout`, and so wants a statement to fail after it. */
   #hasOwnLockTimeout = false;
+  /** Whether the server had a synchronous standby when the first session was checked. */
+  #hasStandby = false;
   #isClosed = false;
   /** The suffix of prepared statement names. Raising it makes the statements be prepared again. */
   #generation = 0;
@@ -144,7 +155,7 @@ export class RelayPools<Tx> {
     commit: CommitMode,
   ): Promise<readonly Row[]> {
     if (!this.#isChecked) await (this.#checking ??= this.#checkPinned().finally(() => this.#checking = undefined));
-    const mayBeAsynchronous = commit === "asynchronous" && this.#options.sizes.asynchronous > 0;
+    const mayBeAsynchronous = commit === "asynchronous" && this.#options.sizes.asynchronous > 0 && !this.#hasStandby;
     if (mayBeAsynchronous && this.#extendStreak() > STATEMENTS_WORTH_A_LOGIN) {
       try {
         return await this.#run(statement, parameters, commit);
@@ -192,6 +203,7 @@ export class RelayPools<Tx> {
     if (row?.enableSort !== "off") this.#unpin(undefined);
     if (!this.#isPinned) await this.#options.afterUnpinned();
     this.#hasOwnLockTimeout = row?.lockTimeout === RELAY_LOCK_TIMEOUT;
+    this.#hasStandby = row?.hasStandby === true;
     this.#isChecked = true;
   }
 
