@@ -4,7 +4,7 @@
 export interface StandbyWait {
   /** The server's setting that makes them wait, with its value. */
   readonly setting: string;
-  /** Whether no such standby is known to be connected. */
+  /** Whether fewer such standbys are connected than a commit needs. */
   readonly isDisconnected: boolean;
 }
 
@@ -16,6 +16,8 @@ export interface StandbyState {
   readonly hidesOtherRoles: boolean;
   /** Whether the server has one, and the driver is set to cancel a slow COMMIT. */
   readonly cancelsCommits: boolean;
+  /** Set if MySQL's Group Replication cannot commit, or if this account may not find that out. */
+  readonly group?: "lacksMajority" | "hidden" | undefined;
 }
 
 /** The state of a database that needs no standby to commit. */
@@ -39,8 +41,10 @@ export interface StorageStandby {
 }
 
 /** What to do about a wait. */
-export const STANDBY_HINT: string = "Bring the standby back, or change that setting; work resumes by itself. " +
-  "Do not cancel the commits or end their sessions: they would become visible although a failover can lose them";
+export const STANDBY_HINT: string =
+  "Bring the standby back; work resumes by itself. Change that setting only if this " +
+  "server will stay the primary. Do not cancel the commits, end their sessions or restart the server: they would " +
+  "become visible although a failover can lose them";
 
 /** Describes a wait for the log and for `check`. */
 export function describeStandbyWait({ setting, isDisconnected }: StandbyWait): string {

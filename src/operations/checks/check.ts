@@ -14,7 +14,7 @@ import { owedCommand } from "../../util/command_line.ts";
 import { LOST_GUARD_HINT, lostGuards } from "../../util/lost_guards.ts";
 import { isInboxLocked, lastingLocks, namingLocks, withLockFinding } from "./locks.ts";
 import { messageFindings } from "./messages.ts";
-import { HIDDEN_COMMITS_NOTE, standbyFindings } from "./standby.ts";
+import { HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NOTE, standbyFindings } from "./standby.ts";
 import { missedEventFindings } from "../missed/report.ts";
 
 /** Options of {@linkcode checkOutbox}. */
@@ -29,7 +29,7 @@ export interface CheckOutboxOptions {
 const LISTEN_TIMEOUT_MS = 3_000;
 
 /** The findings that a healthy outbox can have. */
-const NOTES: readonly Finding[] = [XA_NOTE, HIDDEN_COMMITS_NOTE];
+const NOTES: readonly Finding[] = [XA_NOTE, HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NOTE];
 
 /**
  * Diagnoses the declarations, database and running processes: waiting or dead deliveries and messages, locked tables,

@@ -9,10 +9,27 @@ const CONFIRM_AFTER_MS = 1_000;
 
 /** Applies to a healthy cluster too. */
 export const HIDDEN_COMMITS_NOTE: Finding = {
-  id: "D009",
+  id: "D012",
   level: "info",
-  what: "this role cannot see whether other roles' commits wait for the synchronous standby, so that was not checked",
-  hint: "Run the check with the relay's role, or grant pg_read_all_stats to this one",
+  what:
+    "this role cannot see which standbys are connected or whether other roles' commits wait, so that was not checked",
+  hint: "If the server has a synchronous standby, grant this role pg_read_all_stats",
+};
+
+/** Applies to a healthy group too. */
+export const HIDDEN_GROUP_NOTE: Finding = {
+  id: "D012",
+  level: "info",
+  what: "this account cannot see whether the replication group has its majority, so that was not checked",
+  hint: "Grant it SELECT on performance_schema.replication_group_members",
+};
+
+const LOST_MAJORITY: Finding = {
+  id: "D011",
+  level: "error",
+  what: "commits wait because this server cannot reach the majority of its replication group",
+  hint: "Bring the members back, or connect to the majority; see performance_schema.replication_group_members. " +
+    "No other checks were run",
 };
 
 const CANCELLED_COMMITS: Finding = {
@@ -22,7 +39,7 @@ const CANCELLED_COMMITS: Finding = {
   hint: "Use statement_timeout instead: a cancelled commit is reported as successful, although a failover can lose it",
 };
 
-/** Returns one error if commits wait for a synchronous standby, and otherwise notes. */
+/** Returns one error if commits wait for a synchronous standby or a group, and otherwise notes. */
 export async function standbyFindings(core: Core, signal: AbortSignal | undefined): Promise<Finding[]> {
   let state = await inspect(core);
   if (state.wait !== null) {
@@ -30,7 +47,9 @@ export async function standbyFindings(core: Core, signal: AbortSignal | undefine
     signal?.throwIfAborted();
     state = await inspect(core);
   }
-  const { wait, hidesOtherRoles, cancelsCommits } = state;
+  const { wait, hidesOtherRoles, cancelsCommits, group } = state;
+  if (group === "lacksMajority") return [LOST_MAJORITY];
+  if (group === "hidden") return [HIDDEN_GROUP_NOTE];
   if (wait !== null) {
     return [{
       id: "D009",

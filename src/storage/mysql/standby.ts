@@ -1,6 +1,7 @@
-/** Asks MySQL whether commits wait for a semi-synchronous replica; see `StandbyWatch`. */
+/** Asks MySQL whether commits wait for a semi-synchronous replica, or for its group; see `StandbyWatch`. */
 import { realSleep } from "../../util/clock.ts";
 import { NO_STANDBY, type StandbyState } from "../standby.ts";
+import { ACCESS_TO_TABLE_DENIED } from "./drivers/errors.ts";
 import type { MysqlSession } from "./session.ts";
 import { sql } from "./sql.ts";
 
@@ -18,11 +19,24 @@ interface Counters {
 /** Implements `StorageStandby.inspect`. Commits wait if they do so in two samples, and none was confirmed in between. */
 export async function inspectStandby(session: MysqlSession): Promise<StandbyState> {
   const first = await countersIfWaiting(session);
-  if (first === null) return NO_STANDBY;
+  if (first === null) return { ...NO_STANDBY, group: await groupState(session) };
   await realSleep(SAMPLE_GAP_MS);
   const second = await countersIfWaiting(session);
   if (second?.confirmedCommits !== first.confirmedCommits) return NO_STANDBY;
   return { ...NO_STANDBY, wait: { setting: `${second.prefix}_enabled = ON`, isDisconnected: second.isDisconnected } };
+}
+
+/** A member that cannot reach more than half of its group keeps every commit waiting. */
+async function groupState(session: MysqlSession): Promise<StandbyState["group"]> {
+  const [groupName] = await session.query(sql`show global variables like 'group_replication_group_name'`);
+  if (!groupName?.[1]) return undefined;
+  const members = await session.tryQuery(
+    sql`select member_state from performance_schema.replication_group_members`,
+    ACCESS_TO_TABLE_DENIED,
+  );
+  if (members === null) return "hidden";
+  const unreachable = members.filter(([state]) => state === "UNREACHABLE").length;
+  return unreachable > 0 && 2 * unreachable >= members.length ? "lacksMajority" : undefined;
 }
 
 async function countersIfWaiting(session: MysqlSession): Promise<Counters | null> {

@@ -26,6 +26,8 @@ export interface DatabaseCluster extends AsyncDisposable {
   readonly followers: readonly DatabaseNode[];
   /** What a relay logs while commits wait for the followers. */
   readonly withoutFollowers: RegExp;
+  /** What `owed check` reports then. */
+  readonly findingWithoutFollowers: string;
   /** The table or view that also holds the deliveries that have succeeded. */
   readonly allDeliveries: string;
   /** Runs a statement on the primary, over a new connection that owed has no part in. */

@@ -99,6 +99,7 @@ class MysqlNode implements DatabaseNode {
 export class MysqlCluster implements DatabaseCluster {
   readonly routes: readonly Route[];
   readonly withoutFollowers = /no reply in time/;
+  readonly findingWithoutFollowers = "D011";
   readonly allDeliveries = "deliveries";
   readonly #nodes: readonly MysqlNode[];
   /** Closes its sessions on the old primary, as MySQL Router does. */

@@ -82,6 +82,7 @@ async function query({ port }: PostgresServer, database: string, text: string): 
 export class PostgresCluster implements DatabaseCluster {
   readonly routes: readonly Route[];
   readonly withoutFollowers = /commits wait for a synchronous standby/;
+  readonly findingWithoutFollowers = "D009";
   readonly allDeliveries = "every_delivery";
   readonly #resources: AsyncDisposableStack;
   readonly #link: TcpProxy;

@@ -116,6 +116,7 @@ export const FOLLOWER_FAULTS: Record<string, Scenario> = {
       await shops.interrupt(() => cluster.followers.forEach((node) => frozen.use(node.freeze())));
       shops.startLateRelays();
       await shops.each((shop) => shop.logged(cluster.withoutFollowers));
+      await shops.each((shop) => shop.assertFinding(cluster.findingWithoutFollowers));
     }
     await cluster.recover();
     await shops.progress();

@@ -85,9 +85,14 @@ describe("a missing standby", () => {
     await waitFor(() => primary.count("pg_stat_replication where sync_state = 'sync'"), { what: "the standby" });
 
     assert.deepEqual(await findingsOf(outbox), []);
-    assert.match((await findingsOf(lesser)).join("\n"), /^info D009 .*other roles' commits.*not checked$/);
+    assert.match((await findingsOf(lesser)).join("\n"), /^info D012 .*other roles' commits.*not checked$/);
     assert.deepEqual(await checkOutbox(lesser), []);
     assert.match((await findingsOf(cancelling)).join("\n"), /^info D010 the query_timeout [^\n]*$/);
+
+    await primary.setStandbyNames("ANY 2 (*)");
+    assert.match((await findingsOf(outbox)).join("\n"), /^error D009 .* that is not connected/);
+    await primary.setStandbyNames("*");
+    await waitFor(() => primary.count("pg_stat_replication where sync_state = 'sync'"), { what: "the standby" });
 
     await standby.run("psql", "-Xc", "select pg_wal_replay_pause()", standby.url);
     const writer = postgres(primary.server.url, { max: 1, connection: { synchronous_commit: "remote_apply" } });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createPool } from "mysql2/promise";
 import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
+import { checkWithNotes } from "../../../src/operations/checks/check.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -60,4 +61,21 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
     everyMs: 100,
   });
   assert.deepEqual(calls, ["book", "charge"]);
+});
+
+it("on MySQL, check notes an account that cannot see the replication group", async () => {
+  const group = ["--plugin-load-add=group_replication.so", `--group-replication-group-name=${crypto.randomUUID()}`];
+  await using server = await startMysql({ options: [...group, "--group-replication-start-on-boot=OFF"] });
+  const url = Object.assign(new URL(server.url), { username: "shop" });
+  await queryOnce(server.url, "create user shop");
+  await queryOnce(server.url, `grant all on ${url.pathname.slice(1)}.* to shop`);
+  const storage = mysqlStorage((options) => createPool({ uri: url.href, ...options }));
+  await using outbox = createOutbox({ storage, receivers: [] });
+  await storage.migrate();
+  const levels = async () => (await checkWithNotes(outbox)).filter(({ id }) => id === "D012").map(({ level }) => level);
+
+  assert.deepEqual(await levels(), ["info"]);
+  assert.deepEqual((await checkOutbox(outbox)).filter(({ id }) => id === "D012"), []);
+  await queryOnce(server.url, "grant select on performance_schema.replication_group_members to shop");
+  assert.deepEqual(await levels(), []);
 });

@@ -3,6 +3,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const OVERDUE = "tests/clusters/standby_wait/overdue_commit.test.ts";
 const OTHERS = "tests/clusters/standby_wait/other_requests.test.ts";
 const DIAGNOSIS = "tests/clusters/standby_wait/diagnosis.test.ts";
+const CANCELLED = "tests/clusters/standby_wait/cancelled_wait.test.ts";
 const MYSQL = "tests/clusters/standby_wait/mysql.slow.test.ts";
 
 const RECEIVER = "of a receiver stays invisible";
@@ -53,12 +54,16 @@ export const standbyMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/connection/connections.ts", OVERDUE, [
     [
       "Standby: an overdue commit stops writes",
-      'if (isOpen && causeOf(error) === "noReply") this.standby.onUnanswered();',
+      'if (isOpen && causeOf(error) === "noReply" && !isCallerError(error)) this.standby.onUnanswered();',
       "",
       NO_FURTHER_WRITE,
     ],
+    ["Standby: a cancelled wait is logged", "warnIfWaitCancelled(notice);", "", "the wait was cancelled", CANCELLED],
     ["Standby: claims are refused", `${GUARD}\n    const work =`, "const work =", NO_FURTHER_WRITE],
     ["Standby: other writes are refused", `${GUARD}\n    const pool =`, "const pool =", NO_FURTHER_WRITE],
+  ]),
+  ...mutantsOf("src/storage/postgres/connection/relay_pools.ts", CANCELLED, [
+    ["Standby: claims wait for it", " && !this.#hasStandby", "", "is not delivered"],
   ]),
   ...mutantsOf("src/consuming/execute.ts", OVERDUE, [
     [
@@ -114,6 +119,12 @@ export const standbyMutants: readonly Mutant[] = [
       "if (first === null) return",
       "if (first !== undefined) return",
       "on MySQL",
+    ],
+    [
+      "Standby: a hidden group is noted",
+      'if (members === null) return "hidden";',
+      "if (members === null) return;",
+      "cannot see",
     ],
   ]),
 ];

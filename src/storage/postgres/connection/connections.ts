@@ -42,7 +42,7 @@ import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { UrlSource } from "./url_source.ts";
 import { StandbyWatch } from "../../shared/standby_watch.ts";
 import { NO_STANDBY, type StandbyState } from "../../standby.ts";
-import { inspectStandby, mayWrite } from "./standby.ts";
+import { inspectStandby, mayWrite, warnIfWaitCancelled } from "./standby.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */
 const DRAIN_TIMEOUT_SECONDS = 10;
@@ -293,7 +293,7 @@ export class Connections<Tx> {
         return retryStaleSession(run, () => isOpen);
       });
     } catch (error) {
-      if (isOpen && causeOf(error) === "noReply") this.standby.onUnanswered();
+      if (isOpen && causeOf(error) === "noReply" && !isCallerError(error)) this.standby.onUnanswered();
       if (isConnectionBroken(error) && !isCallerError(error)) this.lost(pool, isOpen);
       throw error;
     } finally {
@@ -558,4 +558,5 @@ export function sessionOf(connections: Connections<unknown>, what: string): Sess
 function logNotice(notice: unknown): void {
   const { severity, code } = (notice ?? {}) as { readonly severity?: unknown; readonly code?: unknown };
   log.debug("server notice: {severity} {code}", { severity, code });
+  warnIfWaitCancelled(notice);
 }

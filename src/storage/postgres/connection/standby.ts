@@ -1,11 +1,15 @@
 /** Asks Postgres whether commits wait for a synchronous standby; see `StandbyWatch`. */
-import { flag, text } from "../../sql/columns.ts";
+import { logger } from "../../../util/log.ts";
+import { THIS_PROCESS, warnOnce } from "../../../util/once.ts";
+import { flag, integer, text } from "../../sql/columns.ts";
 import { NO_STANDBY, type StandbyState } from "../../standby.ts";
 import type { Run, Statement } from "../drivers/client.ts";
 import { isPostgresJsClient } from "../drivers/postgresjs/adapter.ts";
 import { isVersion4 } from "../drivers/postgresjs/versions.ts";
 import { HAS_SYNCHRONOUS_STANDBY } from "../statements/fragments/session.ts";
 import { query, statement } from "../statements/statement.ts";
+
+const log = logger(["storage", "postgres"]);
 
 /**
  * Returns a row if this session's commits need a standby. Takes no locks.
@@ -22,8 +26,8 @@ const STANDBY_STATE = statement({
       and not pg_is_in_recovery()`,
   columns: {
     standbyNames: text("current_setting('synchronous_standby_names')"),
-    isConnected: flag(`exists (
-      select
+    connectedStandbys: integer(`(
+      select count(*)::int
       from pg_stat_replication standby
       where standby.sync_state is null or standby.sync_state in ('sync', 'quorum')
     )`),
@@ -31,7 +35,9 @@ const STANDBY_STATE = statement({
     hasSlowCommit: flag(`exists (
       select
       from pg_stat_activity activity
-      where activity.wait_event = 'SyncRep' and activity.query_start < clock_timestamp() - interval '5 seconds'
+      where activity.datname = current_database()
+        and activity.wait_event = 'SyncRep'
+        and activity.query_start < clock_timestamp() - interval '5 seconds'
     )`),
     seesOtherRoles: flag("pg_has_role('pg_read_all_stats', 'usage')"),
   },
@@ -44,13 +50,30 @@ const WRITE = /\b(insert into|update|delete from)\b/;
 export async function inspectStandby(run: Run, driver: () => unknown): Promise<StandbyState> {
   const [server] = await query(run, STANDBY_STATE, {});
   if (server === undefined) return NO_STANDBY;
-  const { standbyNames, isConnected, hasSlowCommit, seesOtherRoles } = server;
+  const { standbyNames, connectedStandbys, hasSlowCommit, seesOtherRoles } = server;
+  const isConnected = connectedStandbys >= requiredStandbys(standbyNames);
   const setting = `synchronous_standby_names = '${standbyNames}'`;
   return {
     wait: hasSlowCommit || !isConnected ? { setting, isDisconnected: !isConnected } : null,
     hidesOtherRoles: !seesOtherRoles,
     cancelsCommits: cancelsSlowCommits(driver()),
   };
+}
+
+/** Reads the number in `2 (a, b, c)`, `FIRST 2 (...)` or `ANY 2 (...)`. A plain list needs one standby. */
+function requiredStandbys(standbyNames: string): number {
+  return Number(/^\s*(?:any|first)?\s*(\d+)\s*\(/i.exec(standbyNames)?.[1] ?? 1);
+}
+
+/** A commit whose wait was cancelled succeeds, and only this notice says that the standby may not have it. */
+export function warnIfWaitCancelled(notice: unknown): void {
+  if ((notice as { readonly routine?: unknown } | null)?.routine !== "SyncRepWaitForLSN") return;
+  warnOnce(THIS_PROCESS, "standby wait cancelled", null, () => {
+    log.warn(
+      "a commit was cancelled while it waited for the synchronous standby. It is visible, but a failover can lose it. " +
+        "Do not cancel such commits, and replace the query_timeout of postgres.js with statement_timeout",
+    );
+  });
 }
 
 /** Whether one of this library's own statements may have something to commit. */

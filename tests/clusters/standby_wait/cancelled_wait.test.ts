@@ -1,0 +1,41 @@
+/** An operator's cancel, or a restart, makes a commit visible that the standby does not have. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { createOutbox, deliverPending, fire, receiver } from "../../../mod.ts";
+import { STATEMENTS_WORTH_A_LOGIN } from "../../../src/storage/postgres/connection/relay_pools.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { startStandby } from "../../support/postgres_server.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { Placed, untilWarned } from "./application.ts";
+import { Primary } from "./primary.ts";
+
+it("an event is not delivered before the standby has it, and the log says that the wait was cancelled", async () => {
+  const logs = await recordLogs();
+  await using primary = await Primary.start();
+  await using _standby = await startStandby(primary.server);
+  await primary.setStandbyNames("*");
+  const { storage } = await primary.open();
+  const mailed: number[] = [];
+  await using outbox = createOutbox({
+    storage,
+    receivers: [receiver(Placed, "mail", ({ id }) => void mailed.push(id))],
+  });
+  await using _wait = primary.endingWait();
+  // Without a standby, this many claims would make the following ones asynchronous.
+  for (let i = 0; i <= STATEMENTS_WORTH_A_LOGIN; i++) await deliverPending(outbox);
+
+  const firing = outbox.transaction(async (tx) => {
+    await fire(tx, Placed({ id: 1 }));
+    await primary.loseStandbyIn(tx.client);
+  });
+  await primary.untilCommitWaits();
+  await primary.admin`select pg_cancel_backend(pid) from pg_stat_activity where application_name = 'watched'`;
+  await firing;
+  await untilWarned(logs, /a commit was cancelled while it waited for the synchronous standby/);
+
+  const delivering = deliverPending(outbox);
+  await waitFor(() => primary.waitingCommits(), { what: "the claim, or else the outcome, to wait" });
+  assert.deepEqual(mailed, []);
+  await primary.endWait();
+  assert.deepEqual(await delivering, { succeeded: 1 });
+});
