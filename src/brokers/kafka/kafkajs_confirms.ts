@@ -22,7 +22,7 @@ type Assignment = ReadonlyMap<unknown, number>;
 interface Observation {
   /** One for each try. Empty if the tries cannot be seen, as behind a wrapper that copies the array. */
   readonly assignments: readonly Assignment[];
-  /** The partitions that stored records. Undefined if a wrapper does not return the client's result. */
+  /** The partitions that stored records. Undefined if this producer's replies do not say. */
   readonly acknowledged: ReadonlySet<unknown> | undefined;
 }
 
@@ -31,6 +31,8 @@ export class ConfirmingSender {
   readonly #broker: string;
   /** Undefined until a send has resolved. Once false it stays so, because each unseen batch must be sent twice. */
   #seesTries: boolean | undefined;
+  /** Whether any reply has named a partition. None does behind a wrapper that sets `acks: 0`, or from a fake producer. */
+  #getsAcknowledgements = false;
 
   /** @param broker the broker's name, for the log */
   constructor(broker: string) {
@@ -82,15 +84,11 @@ export class ConfirmingSender {
 
   async #sendOne(producer: KafkaProducer, topic: string, record: KafkaRecord): Promise<unknown> {
     try {
-      const { assignments, acknowledged } = await this.#observe(producer, topic, [record]);
-      // The client silently drops a record whose partition is not in the topic's metadata. Without a try that
-      // was seen, an empty reply proves nothing: a fake producer may return one.
-      const wasDropped = assignments.length > 0 && acknowledged?.size === 0;
+      const { acknowledged } = await this.#observe(producer, topic, [record]);
+      // The client silently drops a record whose partition is not in the topic's metadata.
+      const wasDropped = acknowledged?.size === 0;
       if (!wasDropped) return undefined;
-      return new Error(
-        "no partition acknowledged it; the producer's partitioner must return an existing partition, and acks must " +
-          "not be 0",
-      );
+      return new Error("no partition acknowledged it; the producer's partitioner must return an existing partition");
     } catch (error) {
       return failureFrom(error);
     }
@@ -108,8 +106,16 @@ export class ConfirmingSender {
     Object.defineProperty(messages, "reduce", { value: reduce });
     const reply: unknown = await producer.send({ topic, acks: -1, messages });
     this.#seesTries = this.#seesTries !== false && assignments.length > 0;
-    const acknowledged = Array.isArray(reply) ? new Set(reply.map((entry) => entry?.partition)) : undefined;
-    return { assignments, acknowledged };
+    if (!Array.isArray(reply)) return { assignments, acknowledged: undefined };
+    this.#getsAcknowledgements ||= reply.length > 0;
+    if (this.#getsAcknowledgements) {
+      return {
+        assignments,
+        acknowledged: new Set(reply.map((entry) => entry?.partition)),
+      };
+    }
+    if (assignments.length > 0) warnOnce(this, "no acknowledgement", null, () => warnOfNoAcknowledgement(this.#broker));
+    return { assignments, acknowledged: undefined };
   }
 }
 
@@ -125,6 +131,14 @@ function warnOfIdempotence(broker: string): void {
   log.warn(
     "the producer of {broker} is idempotent, with which kafkajs can lose the messages that follow a failed request. " +
       "Remove that option; owed's consumers skip duplicates without it",
+    { broker },
+  );
+}
+
+function warnOfNoAcknowledgement(broker: string): void {
+  log.warn(
+    "Kafka did not acknowledge a message that {broker} counts as published, so it may be lost. Do not override acks, " +
+      "and make sure that the producer's partitioner returns an existing partition",
     { broker },
   );
 }

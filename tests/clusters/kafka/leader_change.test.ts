@@ -161,6 +161,17 @@ describe("kafkajs on three mock brokers", () => {
     assert.equal(splits, 1);
   });
 
+  it("still publishes, with a warning, behind a wrapper that turns acknowledgements off", async () => {
+    const logs = await recordLogs();
+    await using cluster = await startKafkaCluster(TOPIC);
+    const producer = cluster.producer();
+    const broker = kafkaBroker(wrapped(producer, (record) => producer.send({ ...record, acks: 0 })));
+    await sendNumbers(broker, range(0, 20));
+    const [warning, ...others] = logs.problems("publishing");
+    assert.match(warning!, /did not acknowledge a message .* Do not override acks/);
+    assert.deepEqual(others, []);
+  });
+
   it("fails a message for which the partitioner chose a missing partition", async () => {
     await using cluster = await startKafkaCluster(TOPIC);
     const broker = kafkaBroker(cluster.producer({ createPartitioner: () => ({ message }) => Number(message.key) }));
