@@ -46,6 +46,13 @@ export const STANDBY_HINT: string =
   "server will stay the primary. Do not cancel the commits, end their sessions or restart the server: they would " +
   "become visible although a failover can lose them";
 
+/** Describes a group that lacks its majority, for the log and for `check`. */
+export const LOST_MAJORITY = "commits wait because the server cannot reach the majority of its replication group";
+
+/** What to do about it. */
+export const MAJORITY_HINT =
+  "Bring the members back, or connect to the majority; see performance_schema.replication_group_members";
+
 /** Describes a wait for the log and for `check`. */
 export function describeStandbyWait({ setting, isDisconnected }: StandbyWait): string {
   const state = isDisconnected ? "is not connected" : "does not confirm them";

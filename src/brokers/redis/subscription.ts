@@ -125,7 +125,7 @@ async function consumeUntilClosed(
     // Together, because each connection may have to get past the same silent Sentinel.
     await Promise.all(connections.map(async (connection) => {
       await untilPrimaryFound(connection, signal);
-      await untilWritable(connection);
+      if (!signal.aborted) await untilWritable(connection);
     }));
     if (signal.aborted) return;
     for (const group of groups) await group.create();

@@ -1,6 +1,13 @@
 import type { Core } from "../../core.ts";
 import { rejectionScope } from "../../storage/shared/errors.ts";
-import { describeStandbyWait, NO_STANDBY, STANDBY_HINT, type StandbyState } from "../../storage/standby.ts";
+import {
+  describeStandbyWait,
+  LOST_MAJORITY,
+  MAJORITY_HINT,
+  NO_STANDBY,
+  STANDBY_HINT,
+  type StandbyState,
+} from "../../storage/standby.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Finding } from "./finding.ts";
 
@@ -24,12 +31,11 @@ export const HIDDEN_GROUP_NOTE: Finding = {
   hint: "Grant it SELECT on performance_schema.replication_group_members",
 };
 
-const LOST_MAJORITY: Finding = {
+const GROUP_WITHOUT_MAJORITY: Finding = {
   id: "D011",
   level: "error",
-  what: "commits wait because this server cannot reach the majority of its replication group",
-  hint: "Bring the members back, or connect to the majority; see performance_schema.replication_group_members. " +
-    "No other checks were run",
+  what: LOST_MAJORITY,
+  hint: `${MAJORITY_HINT}. No other checks were run`,
 };
 
 const CANCELLED_COMMITS: Finding = {
@@ -48,7 +54,7 @@ export async function standbyFindings(core: Core, signal: AbortSignal | undefine
     state = await inspect(core);
   }
   const { wait, hidesOtherRoles, cancelsCommits, group } = state;
-  if (group === "lacksMajority") return [LOST_MAJORITY];
+  if (group === "lacksMajority") return [GROUP_WITHOUT_MAJORITY];
   if (group === "hidden") return [HIDDEN_GROUP_NOTE];
   if (wait !== null) {
     return [{

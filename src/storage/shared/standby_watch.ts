@@ -3,6 +3,8 @@ import { forgetWarning, hasWarned, warnOnce } from "../../util/once.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_timer.ts";
 import {
   describeStandbyWait,
+  LOST_MAJORITY,
+  MAJORITY_HINT,
   STANDBY_HINT,
   type StandbyState,
   type StandbyWait,
@@ -100,7 +102,10 @@ export class StandbyWatch implements StorageStandby {
 
   #ask(): Promise<boolean> {
     const asking: Promise<boolean> = withDeadline(this.#source.inspect(PING_TIMEOUT_MS), PING_TIMEOUT_MS)
-      .then(({ wait }) => wait, (error) => {
+      .then(({ wait, group }) => {
+        if (group === "lacksMajority") warnOnce(this, "majority", null, () => this.#warnOfLostMajority());
+        return wait;
+      }, (error) => {
         log.debug("could not check for a missing standby ({error})", { error: errorType(error) });
         return undefined;
       })
@@ -109,6 +114,10 @@ export class StandbyWatch implements StorageStandby {
         return Boolean(wait);
       });
     return this.#asking = asking;
+  }
+
+  #warnOfLostMajority(): void {
+    log.warn(`on {address}, ${LOST_MAJORITY}. ${MAJORITY_HINT}`, { address: this.#source.address() });
   }
 
   /** @param wait undefined if the server did not say */

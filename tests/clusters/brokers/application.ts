@@ -89,11 +89,12 @@ export class Application implements AsyncDisposable {
       void consumer.exited.then(() => hasEnded = true);
     };
     start();
+    // The wait may span a whole outage.
     await this.until("the consumer to subscribe", () => {
       if (!hasEnded) return consumer.stdout.includes("ready");
       assert.match(this.logOf("consumer"), /Cannot subscribe to /);
       start();
-    });
+    }, 4 * FAILOVER_MS);
   }
 
   startFiring(): void {
@@ -116,9 +117,9 @@ export class Application implements AsyncDisposable {
   }
 
   /** Like `waitFor`. Its error quotes the workers' logs. */
-  async until(what: string, condition: () => unknown): Promise<void> {
+  async until(what: string, condition: () => unknown, extraMs = FAILOVER_MS): Promise<void> {
     try {
-      await waitFor(condition, { what, everyMs: 250, extraMs: FAILOVER_MS });
+      await waitFor(condition, { what, everyMs: 250, extraMs });
     } catch (error) {
       const logs = [...this.#workers.keys()].map((role) => `The ${role} wrote:\n${this.logOf(role)}`);
       throw new Error([(error as Error).message, ...logs].join("\n"));

@@ -98,7 +98,7 @@ class MysqlNode implements DatabaseNode {
 /** Three servers in Group Replication, behind two proxies that follow the primary. */
 export class MysqlCluster implements DatabaseCluster {
   readonly routes: readonly Route[];
-  readonly withoutFollowers = /no reply in time/;
+  readonly withoutFollowers = /cannot reach the majority of its replication group/;
   readonly findingWithoutFollowers = "D011";
   readonly allDeliveries = "deliveries";
   readonly #nodes: readonly MysqlNode[];

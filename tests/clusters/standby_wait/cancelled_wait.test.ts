@@ -14,7 +14,7 @@ it("an event is not delivered before the standby has it, and the log says that t
   await using primary = await Primary.start();
   await using _standby = await startStandby(primary.server);
   await primary.setStandbyNames("*");
-  const { storage } = await primary.open();
+  const { storage } = await primary.open("a bare URL");
   const mailed: number[] = [];
   await using outbox = createOutbox({
     storage,

@@ -108,6 +108,7 @@ describe("a commit that waits for the standby beyond its deadline", () => {
       await outbox.transaction((tx) => runOn(tx.client, "select 'the application can still read'"));
       await assert.rejects(deliverPending(outbox), REFUSED);
       await assert.rejects(storage.inbox.announce("billing", [{ topic: Placed.name, version: 1 }]), REFUSED);
+      await assert.rejects(storage.operations.rememberSuccesses!(), REFUSED);
       assert.equal((await storage.health()).receivers[0]?.owed, 1);
 
       await storage.close();

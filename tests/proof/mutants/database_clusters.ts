@@ -19,7 +19,7 @@ export const databaseClusterMutants: readonly Mutant[] = [
       "read-write: postgres.js 4.3 is told from 4.4",
       'typeof (transaction as { readonly cancel?: unknown }).cancel === "function"',
       "isVersion4(transaction)",
-      "on postgres.js 4.3",
+      "gets one warning",
     ],
   ]),
   ...mutantsOf(`${POSTGRES_JS}/read_write_warning.ts`, WARNING, [

@@ -96,7 +96,7 @@ export class UrlSource<Tx> {
 
   #createClient(
     driver: Driver<Tx>,
-    { max, options }: PoolOptions,
+    { max, options, onnotice = () => {} }: PoolOptions,
     ssl = this.#config.options.ssl,
   ): PostgresJsClient<Tx> {
     // The driver's versions disagree on whether the URL or the `connection` option wins, so only the URL has session
@@ -110,7 +110,7 @@ export class UrlSource<Tx> {
       max,
       // Receivers may send arrays, for which the driver has to know the types; the relay's own statements send none.
       fetch_types: options === undefined,
-      onnotice: () => {},
+      onnotice,
     });
   }
 
