@@ -6,6 +6,7 @@ import { isClosed } from "./stream.ts";
 interface Connection {
   rtt?(): Promise<number>;
   reconnect?(): Promise<void>;
+  readonly info?: { readonly version?: string };
   /** The server's last error, which is all that the client keeps of its failed reconnects. It is never cleared. */
   readonly protocol?: { readonly lastError?: unknown };
 }
@@ -36,6 +37,11 @@ export function recentServerError(client: object): unknown {
   const connection = connectionOf(client);
   const lastError = connection?.protocol?.lastError;
   return connection && lastError !== staleErrors.get(connection) ? lastError : undefined;
+}
+
+/** The version of the server that the client is connected to, such as "2.11.0". Undefined behind a wrapper. */
+export function serverVersion(client: object): string | undefined {
+  return connectionOf(client)?.info?.version;
 }
 
 function connectionOf(client: object): Connection | undefined {

@@ -3,6 +3,7 @@ import { systemClock } from "../../util/clock.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { type Duration, millisecondsOf } from "../../util/duration.ts";
 import { logger } from "../../util/log.ts";
+import { THIS_PROCESS, warnOnce } from "../../util/once.ts";
 import { decodeHeader } from "../../messaging/cloud_event.ts";
 import {
   declareStream,
@@ -21,7 +22,7 @@ import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { withFailureCause } from "../../util/failure_policy.ts";
 import { causeOf } from "./causes.ts";
-import { ping, recentServerError } from "./connection.ts";
+import { ping, recentServerError, serverVersion } from "./connection.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
@@ -152,6 +153,13 @@ interface Pull extends AsyncIterable<Message> {
   close(): unknown;
 }
 
+/** What the server reports of a durable consumer. */
+interface ConsumerInfo<Config> {
+  readonly config: Partial<Config> & { readonly deliver_subject?: string };
+  /** `replicas` lists the servers other than the leader. */
+  readonly cluster?: { readonly replicas?: readonly unknown[] };
+}
+
 /** A queue whose durable consumer exists. */
 interface DeclaredQueue {
   readonly topic: string;
@@ -183,7 +191,7 @@ async function declare(
       deliver_policy: "all",
       max_deliver: -1,
     };
-    const { config } = await findOrCreate<{ config: Partial<typeof wanted> & { readonly deliver_subject?: string } }>(
+    const { config, cluster } = await findOrCreate<ConsumerInfo<typeof wanted>>(
       () => consumers.info(stream, durable),
       () => consumers.add(stream, wanted),
     );
@@ -199,10 +207,26 @@ async function declare(
     if (config.deliver_subject) {
       throw new Error(`the consumer "${durable}" of the stream "${stream}" is not a pull consumer`);
     }
+    if (cluster?.replicas?.length) warnIfServerSkips(serverVersion(client));
     if (config.ack_wait !== wanted.ack_wait) await consumers.update(stream, durable, { ack_wait: wanted.ack_wait });
     declared.push({ topic, consumer: await client.consumers.get(stream, durable) });
   }
   return declared;
+}
+
+/**
+ * Before 2.11, a consumer's leader that is elected again keeps its position in the stream, but forgets the deliveries
+ * that it had not replicated. It never repeats those, and a client cannot tell.
+ */
+function warnIfServerSkips(version: string | undefined): void {
+  if (!/^2\.(\d|10)\./.test(version ?? "")) return;
+  warnOnce(THIS_PROCESS, "NATS skips messages", null, () => {
+    log.warn(
+      "a consumer on a cluster of NATS {version} can skip messages after the cluster has lost its majority; upgrade " +
+        "the servers to 2.11 or later",
+      { version },
+    );
+  });
 }
 
 /** Reports the connection's state until the signal aborts. While the client reconnects, pulls just go unanswered. */

@@ -3,16 +3,25 @@ import type { Application } from "./application.ts";
 import type { Cluster } from "./cluster.ts";
 import { keyOf } from "./event.ts";
 
+/** A consumer's default `concurrency`, and so the most messages that can be on their way to it. */
+const MAX_IN_FLIGHT = 10;
+
+/** The losses that the guide puts down to the cluster itself. */
+export interface Allowances {
+  /** The events that the broker may lack. */
+  readonly unreplicated?: ReadonlySet<number>;
+  /** Whether the cluster has been without its majority; see `Cluster.skipping`. */
+  readonly hasLostMajority: boolean;
+}
+
 /**
  * Stops firing, lets the application finish on the repaired cluster, and checks the guarantees against what the broker
  * holds.
- *
- * @param mayBeLost whether the guide allows the cluster itself to lose this event
  */
 export async function checkGuarantees(
   application: Application,
   cluster: Cluster,
-  mayBeLost: (n: number) => boolean = () => false,
+  { unreplicated, hasLostMajority }: Allowances,
 ): Promise<void> {
   await application.stopFiring();
   const fired = Array.from({ length: application.fired }, (_, index) => index + 1);
@@ -26,15 +35,25 @@ export async function checkGuarantees(
   await cluster.untilHealthy(application.topic);
   const copies = (await cluster.read(application.topic)).map((body): number => JSON.parse(body).payload.n);
   const stored = new Set(copies);
-  assert.deepEqual(fired.filter((n) => !stored.has(n) && !mayBeLost(n)), [], "the broker lacks confirmed events");
+  assert.deepEqual(
+    fired.filter((n) => !stored.has(n) && !unreplicated?.has(n)),
+    [],
+    "the broker lacks confirmed events",
+  );
   for (const numbers of Map.groupBy(stored, keyOf).values()) {
     assert.deepEqual(numbers, numbers.toSorted((a, b) => a - b), "the broker has a key's events out of order");
   }
 
-  await application.until(
-    "every stored event to be handled",
-    async () => stored.isSubsetOf(new Set(await application.handled())),
-  );
+  const unhandled = async () => stored.difference(new Set(await application.handled()));
+  const { skipping } = cluster;
+  if (skipping && hasLostMajority) {
+    await application.until("the broker to have delivered everything", () => skipping.isDrained(application.topic));
+    const skipped = await unhandled();
+    assert.ok(skipped.size <= MAX_IN_FLIGHT, `the consumer never got ${[...skipped]}`);
+    assert.match(application.logOf("consumer"), /can skip messages after the cluster has lost its majority/);
+    if (skipped.size > 0) await skipping.redeliver(application.topic);
+  }
+  await application.until("every stored event to be handled", async () => (await unhandled()).size === 0);
   const handled = await application.handled();
   assert.deepEqual(handled, [...new Set(handled)], "the consumer wrote twice for one event");
   const { sql, schema } = application.database;

@@ -2,12 +2,15 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type JetStreamManager, jetstreamManager } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
+import { durableOf } from "../../../src/brokers/nats/subscription.ts";
 import { installPackage } from "../../support/debian.ts";
 import { ServerProcess } from "../server_process.ts";
 import { clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
 
 const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats-server" };
 const STREAM = "facts";
+
+const consumerOf = (topic: string) => durableOf(`billing.${topic}`);
 
 /** Three servers with JetStream. Each is named after its port. */
 export const natsCluster: ClusterKind = {
@@ -75,6 +78,15 @@ export const natsCluster: ClusterKind = {
           }
           return bodies;
         }),
+      skipping: {
+        async isDrained(topic) {
+          const info = await ask("the consumer's state", ({ consumers }) => consumers.info(STREAM, consumerOf(topic)));
+          return info.num_pending + info.num_ack_pending === 0;
+        },
+        async redeliver(topic) {
+          await ask("the consumer's deletion", ({ consumers }) => consumers.delete(STREAM, consumerOf(topic)));
+        },
+      },
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },

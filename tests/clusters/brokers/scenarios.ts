@@ -117,10 +117,12 @@ export async function runScenario(
   await running.untilProgress();
 
   const unreplicated = new Set<number>();
+  let hasLostMajority = false;
   async function crash(how: "kill" | "freeze", ...hosts: Host[]): Promise<void> {
     const published = await running.published();
     await cluster.untilHealthy(running.topic);
     await Promise.all(hosts.flatMap(({ servers }) => servers).map((server) => server[how]()));
+    hasLostMajority ||= hosts.length > 1;
     if (!kind.losesUnreplicated || !hosts.includes(leader)) return;
     for (let n = 1; n <= running.fired + 1; n++) if (!published.has(n)) unreplicated.add(n);
   }
@@ -128,8 +130,8 @@ export async function runScenario(
 
   await cluster.untilHealthy(running.topic);
   await Promise.all([running.untilProgress(), late.untilProgress()]);
-  await checkGuarantees(running, cluster, (n) => unreplicated.has(n));
-  await checkGuarantees(late, cluster);
+  await checkGuarantees(running, cluster, { unreplicated, hasLostMajority });
+  await checkGuarantees(late, cluster, { hasLostMajority });
 }
 
 /** Waits until the running application has got past the fault. Then the late one must start and work too. */
