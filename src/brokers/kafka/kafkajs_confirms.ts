@@ -26,13 +26,11 @@ interface Observation {
   readonly acknowledged: ReadonlySet<unknown> | undefined;
 }
 
-/** Sends records with the producers of one broker, and reports as sent only those that Kafka has stored. */
+/** Sends records with the producers of one broker, and resends those that the client may have skipped. */
 export class ConfirmingSender {
   readonly #broker: string;
   /** Undefined until a send has resolved. Once false it stays so, because each unseen batch must be sent twice. */
   #seesTries: boolean | undefined;
-  /** Whether any reply has named a partition. None does behind a wrapper that sets `acks: 0`, or from a fake producer. */
-  #getsAcknowledgements = false;
 
   /** @param broker the broker's name, for the log */
   constructor(broker: string) {
@@ -96,26 +94,31 @@ export class ConfirmingSender {
 
   async #observe(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<Observation> {
     const assignments: Assignment[] = [];
+    let wasAddressed = false;
     const messages = [...records];
     const reduce = (...args: Parameters<typeof messages.reduce>): unknown => {
       const result = Array.prototype.reduce.apply(messages, args);
       const assignment = assignmentIn(result, records);
-      if (assignment) assignments.push(assignment);
-      return result;
+      if (assignment === undefined) return result;
+      assignments.push(assignment);
+      // The client reads a partition's records only once it has found the broker to send them to.
+      return new Proxy(result as object, {
+        get(groups, partition): unknown {
+          wasAddressed = true;
+          return Reflect.get(groups, partition);
+        },
+      });
     };
     Object.defineProperty(messages, "reduce", { value: reduce });
     const reply: unknown = await producer.send({ topic, acks: -1, messages });
     this.#seesTries = this.#seesTries !== false && assignments.length > 0;
-    if (!Array.isArray(reply)) return { assignments, acknowledged: undefined };
-    this.#getsAcknowledgements ||= reply.length > 0;
-    if (this.#getsAcknowledgements) {
-      return {
-        assignments,
-        acknowledged: new Set(reply.map((entry) => entry?.partition)),
-      };
+    if (assignments.length === 0 || !Array.isArray(reply)) return { assignments, acknowledged: undefined };
+    if (reply.length === 0 && wasAddressed) {
+      // The records were sent and nothing answered, so a wrapper has set `acks: 0`.
+      warnOnce(this, "no acknowledgement", null, () => warnOfNoAcknowledgement(this.#broker));
+      return { assignments, acknowledged: undefined };
     }
-    if (assignments.length > 0) warnOnce(this, "no acknowledgement", null, () => warnOfNoAcknowledgement(this.#broker));
-    return { assignments, acknowledged: undefined };
+    return { assignments, acknowledged: new Set(reply.map((entry) => entry?.partition)) };
   }
 }
 
@@ -137,8 +140,8 @@ function warnOfIdempotence(broker: string): void {
 
 function warnOfNoAcknowledgement(broker: string): void {
   log.warn(
-    "Kafka did not acknowledge a message that {broker} counts as published, so it may be lost. Do not override acks, " +
-      "and make sure that the producer's partitioner returns an existing partition",
+    "the producer of {broker} does not wait for Kafka's acknowledgement, so a message that counts as published may be " +
+      "lost. Do not override acks",
     { broker },
   );
 }

@@ -216,13 +216,13 @@ async function declare(
 
 /**
  * Before 2.11, a consumer's leader that is elected again keeps its position in the stream, but forgets the deliveries
- * that it had not replicated. It never repeats those, and a client cannot tell.
+ * that it had not replicated. In 2.10, a new leader can also start too far ahead. A client cannot tell.
  */
 function warnIfServerSkips(version: string | undefined): void {
   if (!/^2\.(\d|10)\./.test(version ?? "")) return;
   warnOnce(THIS_PROCESS, "NATS skips messages", null, () => {
     log.warn(
-      "a consumer on a cluster of NATS {version} can skip messages after the cluster has lost its majority; upgrade " +
+      "a consumer on a cluster of NATS {version} can skip messages after an election or an outage; upgrade " +
         "the servers to 2.11 or later",
       { version },
     );

@@ -104,6 +104,7 @@ export class StandbyWatch implements StorageStandby {
     const asking: Promise<boolean> = withDeadline(this.#source.inspect(PING_TIMEOUT_MS), PING_TIMEOUT_MS)
       .then(({ wait, group }) => {
         if (group === "lacksMajority") warnOnce(this, "majority", null, () => this.#warnOfLostMajority());
+        else forgetWarning(this, "majority", null);
         return wait;
       }, (error) => {
         log.debug("could not check for a missing standby ({error})", { error: errorType(error) });
@@ -136,7 +137,10 @@ export class StandbyWatch implements StorageStandby {
       forgetWarning(this, "wait", null);
       log.info("on {address}, commits no longer wait for a standby", { address });
     }
-    if (hasWarned(this, "wait", null)) this.#recheck = startTimer(RECHECK_MS, this.#askInBackground);
-    else this.#isGuarding = false;
+    const isStandbyMissing = hasWarned(this, "wait", null);
+    if (!isStandbyMissing) this.#isGuarding = false;
+    if (isStandbyMissing || hasWarned(this, "majority", null)) {
+      this.#recheck = startTimer(RECHECK_MS, this.#askInBackground);
+    }
   }
 }

@@ -47,11 +47,14 @@ export async function checkGuarantees(
   const unhandled = async () => stored.difference(new Set(await application.handled()));
   const { skipping } = cluster;
   if (skipping && hasLostMajority) {
-    await application.until("the broker to have delivered everything", () => skipping.isDrained(application.topic));
+    const untilDrained = () =>
+      application.until("the broker to deliver everything", () => skipping.isDrained(application.topic));
+    await untilDrained();
     const skipped = await unhandled();
     assert.ok(skipped.size <= MAX_IN_FLIGHT, `the consumer never got ${[...skipped]}`);
-    assert.match(application.logOf("consumer"), /can skip messages after the cluster has lost its majority/);
-    if (skipped.size > 0) await skipping.redeliver(application.topic);
+    assert.match(application.logOf("consumer"), /can skip messages after an election or an outage/);
+    await skipping.redeliver(application.topic);
+    await untilDrained();
   }
   await application.until("every stored event to be handled", async () => (await unhandled()).size === 0);
   const handled = await application.handled();

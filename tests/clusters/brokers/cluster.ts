@@ -29,7 +29,7 @@ export interface Cluster extends AsyncDisposable {
     isDrained(topic: string): Promise<boolean>;
     /** Applies the guide's remedy. */
     redeliver(topic: string): Promise<void>;
-  };
+  } | undefined;
   /** Cuts the links between a host and the others until the result is called. Clients still reach every host. */
   isolate?(host: Host): () => void;
 }

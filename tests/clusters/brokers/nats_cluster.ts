@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type JetStreamManager, jetstreamManager } from "@nats-io/jetstream";
@@ -11,6 +12,10 @@ const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats
 const STREAM = "facts";
 
 const consumerOf = (topic: string) => durableOf(`billing.${topic}`);
+
+function isBefore211(): boolean {
+  return /v2\.(\d|10)\./.test(execFileSync(NATS.program, ["--version"], { encoding: "utf8" }));
+}
 
 /** Three servers with JetStream. Each is named after its port. */
 export const natsCluster: ClusterKind = {
@@ -78,15 +83,20 @@ export const natsCluster: ClusterKind = {
           }
           return bodies;
         }),
-      skipping: {
-        async isDrained(topic) {
-          const info = await ask("the consumer's state", ({ consumers }) => consumers.info(STREAM, consumerOf(topic)));
-          return info.num_pending + info.num_ack_pending === 0;
-        },
-        async redeliver(topic) {
-          await ask("the consumer's deletion", ({ consumers }) => consumers.delete(STREAM, consumerOf(topic)));
-        },
-      },
+      skipping: isBefore211()
+        ? {
+          async isDrained(topic) {
+            const info = await ask(
+              "the consumer's state",
+              ({ consumers }) => consumers.info(STREAM, consumerOf(topic)),
+            );
+            return info.num_pending + info.num_ack_pending === 0;
+          },
+          async redeliver(topic) {
+            await ask("the consumer's deletion", ({ consumers }) => consumers.delete(STREAM, consumerOf(topic)));
+          },
+        }
+        : undefined,
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },

@@ -167,8 +167,12 @@ describe("kafkajs on three mock brokers", () => {
     const producer = cluster.producer();
     const broker = kafkaBroker(wrapped(producer, (record) => producer.send({ ...record, acks: 0 })));
     await sendNumbers(broker, range(0, 20));
+    // These follow on the same connections, so their acknowledgements show that the others have arrived.
+    await sendNumbers(kafkaBroker(producer), range(20, 40));
+    const records = await cluster.read(TOPIC);
+    assert.deepEqual([numbersIn(records), records.length], [range(0, 60), 60]);
     const [warning, ...others] = logs.problems("publishing");
-    assert.match(warning!, /did not acknowledge a message .* Do not override acks/);
+    assert.match(warning!, /does not wait for Kafka's acknowledgement.* Do not override acks/);
     assert.deepEqual(others, []);
   });
 
@@ -178,6 +182,7 @@ describe("kafkajs on three mock brokers", () => {
     const sendTo = (partition: number) => send(broker, message(partition, { key: String(partition) }));
     const namesRemedy = (error: Error) =>
       error instanceof BrokerUnavailable && error.message.includes("partitioner must return an existing partition");
+    await assert.rejects(sendTo(7), namesRemedy);
     await Promise.all([sendTo(0), sendTo(1), assert.rejects(sendTo(7), namesRemedy), sendTo(2)]);
     assert.deepEqual((await cluster.read(TOPIC)).map(({ value }) => value).sort(), ["0", "1", "2"]);
   });

@@ -16,6 +16,8 @@ export const kafkaMutants: readonly Mutant[] = [
     ["a wrapper's reduce is not a try", "? partitions : undefined", "? partitions : partitions", "copies the messages"],
     ["a key's records are resent in turn", "if (queue !== null)", "if (false)", "keeps each key's order"],
     ["an idempotent producer resends in turn", 'isIdempotent(producer) ? "every record" : ', "", "is idempotent"],
+    ["a dropped record is told from an unacknowledged one", " && wasAddressed", "", "a missing partition"],
+    ["an unacknowledged record is not resent", "wasAddressed = true;", "", "turns acknowledgements off"],
     ["a record without a partition fails", "if (!wasDropped) ", "", "a missing partition"],
   ]),
   ...mutantsOf("src/brokers/kafka/kafkajs_connection.ts", TOPICS, [
