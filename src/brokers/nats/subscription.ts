@@ -215,8 +215,8 @@ async function declare(
 }
 
 /**
- * Before 2.11, a consumer's leader that is elected again keeps its position in the stream, but forgets the deliveries
- * that it had not replicated. In 2.10, a new leader can also start too far ahead. A client cannot tell.
+ * After a lost majority, one replica of a 2.9 stream can lack a confirmed message, and a consumer reads whichever replica
+ * is on its leader. Until 2.11, a consumer's newly elected leader can also start too far ahead. A client cannot tell.
  */
 function warnIfServerSkips(version: string | undefined): void {
   if (!/^2\.(\d|10)\./.test(version ?? "")) return;

@@ -102,9 +102,11 @@ export class Application implements AsyncDisposable {
     this.#firing = this.#keepFiring();
   }
 
-  async stopFiring(): Promise<void> {
-    this.#isFiring = false;
-    await this.#firing;
+  /** Stops firing, and waits until no delivery is owed. */
+  async finishPublishing(): Promise<void> {
+    await this.#stopFiring();
+    const isOwed = ({ status }: { status: string }) => ["pending", "claimed", "failed"].includes(status);
+    await this.until("every delivery to settle", async () => !(await this.deliveries()).some(isOwed));
   }
 
   /** Waits until everything fired so far is published, and the consumer has handled an event that is fired later. */
@@ -154,7 +156,12 @@ export class Application implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.stopFiring().finally(() => this.#cleanup.disposeAsync());
+    await this.#stopFiring().finally(() => this.#cleanup.disposeAsync());
+  }
+
+  async #stopFiring(): Promise<void> {
+    this.#isFiring = false;
+    await this.#firing;
   }
 
   async #keepFiring(): Promise<void> {

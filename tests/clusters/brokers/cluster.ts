@@ -23,13 +23,11 @@ export interface Cluster extends AsyncDisposable {
   voters?(): Promise<Host[]>;
   /** The bodies of the topic's messages in the broker's order, read with the broker's own client. */
   read(topic: string): Promise<string[]>;
-  /** Set if the guide warns that this version can skip messages after losing its majority. */
-  readonly skipping?: {
-    /** Whether the broker believes that the topic's consumer has acknowledged everything. */
-    isDrained(topic: string): Promise<boolean>;
-    /** Applies the guide's remedy. */
-    redeliver(topic: string): Promise<void>;
-  } | undefined;
+  /**
+   * How many messages one replica lacks that another has. Set only for a version whose replicas can differ after a lost
+   * majority, as the guide warns. Call it when nothing is being published.
+   */
+  readonly divergence?: (() => Promise<number>) | undefined;
   /** Cuts the links between a host and the others until the result is called. Clients still reach every host. */
   isolate?(host: Host): () => void;
 }

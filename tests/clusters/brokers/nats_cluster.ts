@@ -1,17 +1,14 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type JetStreamManager, jetstreamManager } from "@nats-io/jetstream";
+import { type JetStreamManager, jetstreamManager, type StreamState } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { durableOf } from "../../../src/brokers/nats/subscription.ts";
 import { installPackage } from "../../support/debian.ts";
 import { ServerProcess } from "../server_process.ts";
 import { clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
 
 const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats-server" };
 const STREAM = "facts";
-
-const consumerOf = (topic: string) => durableOf(`billing.${topic}`);
 
 function isBefore211(): boolean {
   return /v2\.(\d|10)\./.test(execFileSync(NATS.program, ["--version"], { encoding: "utf8" }));
@@ -59,6 +56,15 @@ export const natsCluster: ClusterKind = {
         const { leader, replicas = [] } = (await streams.info(STREAM)).cluster!;
         return replicas.filter(({ current }) => current).length === 2 ? leader : undefined;
       });
+    const divergence = async () => {
+      const counts = await waitForCluster("every replica to have the last message", async () => {
+        const states = await Promise.all(httpPorts.map(localStreamState));
+        return new Set(states.map(({ last_ts }) => last_ts)).size === 1
+          ? states.map(({ messages }) => messages)
+          : undefined;
+      });
+      return Math.max(...counts) - Math.min(...counts);
+    };
     await untilServersAreHealthy();
     // The leader can place a stream only on servers whose statistics it has received.
     await ask("the cluster to place a stream", async ({ streams }) => {
@@ -83,21 +89,15 @@ export const natsCluster: ClusterKind = {
           }
           return bodies;
         }),
-      skipping: isBefore211()
-        ? {
-          async isDrained(topic) {
-            const info = await ask(
-              "the consumer's state",
-              ({ consumers }) => consumers.info(STREAM, consumerOf(topic)),
-            );
-            return info.num_pending + info.num_ack_pending === 0;
-          },
-          async redeliver(topic) {
-            await ask("the consumer's deletion", ({ consumers }) => consumers.delete(STREAM, consumerOf(topic)));
-          },
-        }
-        : undefined,
+      divergence: isBefore211() ? divergence : undefined,
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },
 };
+
+/** One server's own copy of the stream. A client is only told about the leader's. */
+async function localStreamState(httpPort: number): Promise<StreamState> {
+  const response = await fetch(`http://127.0.0.1:${httpPort}/jsz?accounts=true&streams=true`);
+  const [account] = (await response.json()).account_details;
+  return account.stream_detail.find(({ name }: { name: string }) => name === STREAM).state;
+}

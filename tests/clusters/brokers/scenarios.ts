@@ -1,4 +1,5 @@
 /** The faults that every broker's cluster is put through. Each test starts its own cluster. */
+import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Application } from "./application.ts";
 import { checkGuarantees } from "./checker.ts";
@@ -130,8 +131,11 @@ export async function runScenario(
 
   await cluster.untilHealthy(running.topic);
   await Promise.all([running.untilProgress(), late.untilProgress()]);
-  await checkGuarantees(running, cluster, { unreplicated, hasLostMajority });
-  await checkGuarantees(late, cluster, { hasLostMajority });
+  await Promise.all([running.finishPublishing(), late.finishPublishing()]);
+  const divergence = hasLostMajority ? await cluster.divergence?.() ?? 0 : 0;
+  if (cluster.divergence) assert.match(running.logOf("consumer"), /can skip messages .* upgrade the servers/);
+  await checkGuarantees(running, cluster, { unreplicated, divergence });
+  await checkGuarantees(late, cluster, { divergence });
 }
 
 /** Waits until the running application has got past the fault. Then the late one must start and work too. */
