@@ -101,6 +101,7 @@ export class ConfirmingSender {
       const assignment = assignmentIn(result, records);
       if (assignment === undefined) return result;
       assignments.push(assignment);
+      wasAddressed = false;
       // The client reads a partition's records only once it has found the broker to send them to.
       return new Proxy(result as object, {
         get(groups, partition): unknown {
