@@ -1,7 +1,7 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
-const LEADERS = "tests/clusters/kafka/leader_change.test.ts";
-const TOPICS = "tests/clusters/kafka/topic_errors.test.ts";
+const LEADERS = "tests/clusters/kafka/mock/leader_change.test.ts";
+const TOPICS = "tests/clusters/kafka/mock/topic_errors.test.ts";
 const LOGIN = "tests/brokers/kafka/login.test.ts";
 
 /** The safeguards against the faults of `kafkajs`. */

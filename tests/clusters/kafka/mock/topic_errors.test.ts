@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Producer } from "kafkajs";
-import { type Broker, BrokerUnavailable } from "../../../mod.ts";
-import { kafkaBroker, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
-import { message, send, worker } from "../../brokers/suite.ts";
-import { recordLogs } from "../../suite/outbox/logs.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { type Broker, BrokerUnavailable } from "../../../../mod.ts";
+import { kafkaBroker, kafkaSubscription } from "../../../../src/brokers/kafka/mod.ts";
+import { message, send, worker } from "../../../brokers/suite.ts";
+import { recordLogs } from "../../../suite/outbox/logs.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import {
   CONSUMER_TIMINGS,
   type KafkaCluster,

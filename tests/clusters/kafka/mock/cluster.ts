@@ -1,6 +1,6 @@
 import { Kafka, logLevel, Partitioners, type Producer, type ProducerConfig } from "kafkajs";
-import { type MockCluster, SESSION_TIMEOUT_MS, startMockCluster } from "../../brokers/kafka/mock_cluster.ts";
-import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { type MockCluster, SESSION_TIMEOUT_MS, startMockCluster } from "../../../brokers/kafka/mock_cluster.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../../support/wait_for.ts";
 
 export const UNKNOWN_TOPIC_OR_PARTITION = 3;
 export const LEADER_NOT_AVAILABLE = 5;

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import type { Producer, ProducerRecord } from "kafkajs";
-import { type Broker, BrokerUnavailable, createOutbox, event, fire, publish, runRelay } from "../../../mod.ts";
-import { kafkaBroker, type KafkaProducer } from "../../../src/brokers/kafka/mod.ts";
-import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
-import { message, send } from "../../brokers/suite.ts";
-import { recordLogs } from "../../suite/outbox/logs.ts";
-import { waitFor } from "../../support/wait_for.ts";
+import { type Broker, BrokerUnavailable, createOutbox, event, fire, publish, runRelay } from "../../../../mod.ts";
+import { kafkaBroker, type KafkaProducer } from "../../../../src/brokers/kafka/mod.ts";
+import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { message, send } from "../../../brokers/suite.ts";
+import { recordLogs } from "../../../suite/outbox/logs.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { NOT_ENOUGH_REPLICAS, numbersIn, range, startKafkaCluster } from "./cluster.ts";
 
 const TOPIC = "order.placed";
