@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { SendBatcher } from "../shared/send_batcher.ts";
-import { toKafkaHeaders } from "./headers.ts";
+import { ID_HEADER, toKafkaHeaders } from "./headers.ts";
 import { tooLarge, unavailable } from "../shared/errors.ts";
 import { TopicUnavailable } from "../../errors.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
@@ -11,7 +11,12 @@ import { isConfluent } from "./confluent.ts";
 import { ConfluentConnection } from "./confluent_connection.ts";
 import { KafkaJsConnection } from "./kafkajs_connection.ts";
 import {
-  createProducer,
+  isPlatformaticProducer,
+  PlatformaticConnection,
+  type PlatformaticProducer,
+} from "./platformatic/connection.ts";
+import {
+  checkedProducer,
   failureFrom,
   isProducer,
   type KafkaProducer,
@@ -39,16 +44,44 @@ export interface KafkaBrokerOptions {
   readonly maxBatchBytes?: number;
 }
 
-/** The header that carries the message id in every format. */
-export const ID_HEADER = "message-id";
+type ProducerSource = KafkaProducer | KafkaProducerFactory | PlatformaticProducer | (() => PlatformaticProducer);
 
 /** The estimated size of a record's headers and framing. */
 const OVERHEAD_BYTES = 600;
 
 /**
- * Publishes to Kafka with producers that the broker creates and closes. Prefer this form, because a producer can become
- * unusable: that of `@confluentinc/kafka-javascript` after a failed `connect()`, and that of `kafkajs` when one of its
- * topics is deleted or forbidden.
+ * Publishes to Kafka. The message key is the partition key, which keeps an aggregate's events in order. A message is
+ * confirmed when all in-sync replicas have it (`acks: -1`), so set the topics' `min.insync.replicas` to the durability
+ * that you need. Messages sent while a batch is in flight form the next batch. An oversized or invalid message is dead,
+ * without affecting the rest of its batch. Binary-mode CloudEvents use the Kafka binding: `ce_` headers with plain text
+ * values.
+ *
+ * @param producer a producer of `@platformatic/kafka` without serializers, which the caller must close, or a function
+ * that creates one for the broker to close
+ * @throws {TypeError | RangeError} for an invalid option, or a producer that serializes keys
+ *
+ * @example
+ * ```ts no-run
+ * import { Producer } from "@platformatic/kafka";
+ * import { event, publish } from "@owed/outbox";
+ * import { kafkaBroker } from "@owed/outbox/kafka";
+ *
+ * const OrderPlaced = event<{ orderId: number }>("order.placed", { key: ({ orderId }) => `order-${orderId}` });
+ * const broker = kafkaBroker(() => new Producer({ clientId: "shop", bootstrapBrokers: ["localhost:9092"] }));
+ * const publisher = publish(broker, OrderPlaced);
+ * console.log(publisher.key); // publish.kafka
+ * // After the relay has stopped:
+ * await broker.close();
+ * ```
+ */
+export function kafkaBroker(
+  producer: PlatformaticProducer | (() => PlatformaticProducer),
+  options?: KafkaBrokerOptions,
+): KafkaBroker;
+/**
+ * Publishes in the same way with `kafkajs` or `@confluentinc/kafka-javascript`, on producers that the broker creates
+ * and closes. Prefer this form to the next, because a producer can become unusable: Confluent's after a failed
+ * `connect()`, and that of `kafkajs` when one of its topics is deleted or forbidden.
  *
  * @throws {TypeError | RangeError} for an invalid option, or if `create` returns no producer
  *
@@ -65,13 +98,7 @@ const OVERHEAD_BYTES = 600;
  */
 export function kafkaBroker(create: KafkaProducerFactory, options?: KafkaBrokerOptions): KafkaBroker;
 /**
- * Publishes to Kafka. The message key is the partition key, which keeps an aggregate's events in order. A message is
- * confirmed when all in-sync replicas have it (`acks: -1`). Messages sent while a batch is in flight form the next
- * batch. An oversized or invalid message is dead, without affecting the rest of its batch.
- *
- * Binary-mode CloudEvents use the Kafka binding: `ce_` headers with plain text values. Set the topics'
- * `min.insync.replicas` to the durability you need. Tested against the mock broker of librdkafka, not against a
- * cluster.
+ * Publishes with one producer of `kafkajs` or `@confluentinc/kafka-javascript`, which the broker cannot replace.
  *
  * @param producer connected on first send; the caller must disconnect it
  * @throws {TypeError | RangeError} for an unknown option, or one of the wrong type or out of range
@@ -79,24 +106,20 @@ export function kafkaBroker(create: KafkaProducerFactory, options?: KafkaBrokerO
  * @example
  * ```ts no-run
  * import { Kafka } from "kafkajs";
- * import { event, publish } from "@owed/outbox";
  * import { kafkaBroker } from "@owed/outbox/kafka";
  *
- * const OrderPlaced = event<{ orderId: number }>("order.placed", { key: ({ orderId }) => `order-${orderId}` });
- * const kafka = new Kafka({ brokers: ["localhost:9092"] });
- * const publisher = publish(kafkaBroker(kafka.producer()), OrderPlaced);
- * console.log(publisher.key); // publish.kafka
+ * const producer = new Kafka({ brokers: ["localhost:9092"] }).producer();
+ * const broker = kafkaBroker(producer);
+ * // After the relay has stopped:
+ * await producer.disconnect();
  * ```
  */
 export function kafkaBroker(producer: KafkaProducer, options?: KafkaBrokerOptions): Broker;
-export function kafkaBroker(
-  producer: KafkaProducer | KafkaProducerFactory,
-  options: KafkaBrokerOptions = {},
-): KafkaBroker {
-  if (!isProducer(producer) && typeof producer !== "function") {
+export function kafkaBroker(producer: ProducerSource, options: KafkaBrokerOptions = {}): KafkaBroker {
+  if (!isProducer(producer) && !isPlatformaticProducer(producer) && typeof producer !== "function") {
     throw new TypeError(
-      "Cannot publish to Kafka: the first argument must be a producer, with connect() and send(), or a function " +
-        "that creates one",
+      "Cannot publish to Kafka: the first argument must be a producer, with connect() and send(), or one of " +
+        "@platformatic/kafka, or a function that creates one",
     );
   }
   rejectUnknownOptions(options, ["prefix", "name", "maxBatchBytes"], "publish to Kafka");
@@ -124,9 +147,13 @@ export function kafkaBroker(
   };
 }
 
-function connectionFor(source: KafkaProducer | KafkaProducerFactory, name: string): ProducerConnection {
-  // Reports a faulty factory at startup. Neither client opens anything before connect().
-  const [producer, factory] = isProducer(source) ? [source, undefined] : [createProducer(source), source];
+function connectionFor(source: ProducerSource, name: string): ProducerConnection {
+  const isFactory = typeof source === "function" && !isProducer(source);
+  // Reports a faulty factory at startup. No client opens anything before it is used.
+  const first = isFactory ? source() : source;
+  if (isPlatformaticProducer(first)) return new PlatformaticConnection(first, isFactory);
+  const producer = checkedProducer(first);
+  const factory = isFactory ? source as KafkaProducerFactory : undefined;
   if (isConfluent(producer)) return new ConfluentConnection(producer, factory);
   return new KafkaJsConnection(producer, factory, name);
 }

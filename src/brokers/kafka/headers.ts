@@ -1,6 +1,9 @@
 import { decodeHeader, encodeHeader } from "../../messaging/cloud_event.ts";
 import { isInstance } from "../../util/realm.ts";
 
+/** The header that carries the message id in every format. */
+export const ID_HEADER = "message-id";
+
 // Internally, binary-mode CloudEvents use the HTTP binding (`ce-`, percent-encoded). The Kafka binding uses `ce_` and
 // plain UTF-8.
 

@@ -1,6 +1,6 @@
 /**
- * Kafka adapters for `publish` and `runConsumer`. The application supplies the client: `kafkajs` or
- * `@confluentinc/kafka-javascript`. Tested against the mock broker of librdkafka, not against a cluster.
+ * Kafka adapters for `publish` and `runConsumer`. The application supplies the client: `@platformatic/kafka`, `kafkajs`
+ * or `@confluentinc/kafka-javascript`.
  *
  * @module
  */
@@ -8,9 +8,7 @@ export type { Broker, BrokerDefaults, OutgoingMessage, SendOptions } from "../..
 export { type KafkaBroker, kafkaBroker, type KafkaBrokerOptions } from "./broker.ts";
 export type { KafkaProducer, KafkaProducerFactory } from "./producer.ts";
 export type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
-export {
-  type ConfluentConsumer,
-  type KafkaConsumer,
-  kafkaSubscription,
-  type KafkaSubscriptionOptions,
-} from "./subscription.ts";
+export { kafkaSubscription, type KafkaSubscriptionOptions } from "./subscription.ts";
+export type { ConfluentConsumer, KafkaConsumer } from "./batch_member.ts";
+export type { PlatformaticProducer } from "./platformatic/connection.ts";
+export type { PlatformaticConsumer } from "./platformatic/consumer.ts";

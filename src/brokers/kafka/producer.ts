@@ -14,11 +14,11 @@ export interface KafkaProducer {
 /** Creates an unconnected producer, which the broker connects, replaces if it becomes unusable, and disconnects. */
 export type KafkaProducerFactory = () => KafkaProducer & { disconnect(): Promise<void> };
 
-/** A message as both clients take it. */
+/** A message as `kafkajs` and Confluent's client take it. */
 export interface KafkaRecord {
   readonly key: string | null;
   readonly value: Uint8Array;
-  readonly headers: Readonly<Record<string, unknown>>;
+  readonly headers: Readonly<Record<string, string>>;
 }
 
 /** Keeps a client's producer connected, and sends records with it. */
@@ -39,7 +39,11 @@ export function isProducer(value: unknown): value is KafkaProducer {
 
 /** Calls the application's factory, and checks its result. */
 export function createProducer(factory: KafkaProducerFactory): KafkaProducer {
-  const producer = factory();
+  return checkedProducer(factory());
+}
+
+/** Throws unless a factory's result is a producer. */
+export function checkedProducer(producer: unknown): KafkaProducer {
   if (isProducer(producer)) return producer;
   throw new TypeError("Cannot publish to Kafka: the function must return a producer, as in () => kafka.producer()");
 }

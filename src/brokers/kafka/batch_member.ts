@@ -1,0 +1,161 @@
+import { systemClock } from "../../util/clock.ts";
+import type { Queue } from "../../messaging/subscription.ts";
+import { receiveWithRetry } from "../shared/retry.ts";
+import { isConfluent, requireFromBeginning } from "./confluent.ts";
+import {
+  COMMIT_EVERY_MS,
+  type ConsumeOptions,
+  type GroupMember,
+  type MemberListener,
+  toIncomingMessage,
+} from "./member.ts";
+
+/** The client throttles these calls to its own `heartbeatInterval`. */
+const HEARTBEAT_EVERY_MS = 1000;
+
+/** The required part of a `kafkajs` consumer. */
+export interface KafkaConsumer {
+  /** Connects to the cluster. */
+  connect(): Promise<void>;
+  /** Subscribes to a topic. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  subscribe(subscription: any): Promise<void>;
+  /** Joins the group and consumes until disconnected. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  run(config: any): Promise<void>;
+  /** Waits for running batches, leaves the group and disconnects. */
+  disconnect(): Promise<void>;
+  /** Listens for crashes. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  on(event: any, listener: (event: any) => void): unknown;
+}
+
+/** The required part of a `@confluentinc/kafka-javascript` consumer. Create it with `fromBeginning: true`. */
+export interface ConfluentConsumer extends Omit<KafkaConsumer, "on"> {
+  /** Commits the next offset to read in each partition. */
+  commitOffsets(offsets: { topic: string; partition: number; offset: string }[]): Promise<void>;
+}
+
+interface Batch {
+  readonly batch: {
+    readonly topic: string;
+    readonly partition: number;
+    readonly messages: readonly Delivered[];
+  };
+  resolveOffset(offset: string): void;
+  heartbeat(): Promise<void>;
+  commitOffsetsIfNecessary(offsets: unknown): Promise<void>;
+  isRunning(): boolean;
+  isStale(): boolean;
+}
+
+interface Delivered {
+  readonly offset: string;
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers?: Readonly<Record<string, unknown>>;
+}
+
+/** A consumer of `kafkajs` or Confluent's client, which hand over one batch of a partition at a time. */
+export class BatchMember implements GroupMember {
+  readonly #consumer: KafkaConsumer | ConfluentConsumer;
+  readonly #queue: Queue;
+  readonly #options: ConsumeOptions;
+  /** Aborts when a heartbeat fails. Each partition finishes its current message, then the member rejoins. */
+  #lost = new AbortController();
+
+  constructor(consumer: KafkaConsumer | ConfluentConsumer, queue: Queue, work: ConsumeOptions) {
+    this.#consumer = consumer;
+    this.#queue = queue;
+    this.#options = work;
+  }
+
+  async run({ onJoined, onCrash }: MemberListener): Promise<void> {
+    const consumer = this.#consumer;
+    const { signal, prefix, concurrency } = this.#options;
+    const { promise: ended, resolve, reject } = Promise.withResolvers<void>();
+    // Prevents an unhandled rejection before it is awaited below.
+    ended.catch(() => {});
+    // Confluent's client has no events: it logs errors and retries by itself.
+    const isKafkaJs = !isConfluentConsumer(consumer);
+    let hasCrashed = false;
+    if (isKafkaJs) {
+      consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => {
+        hasCrashed = true;
+        onCrash();
+        reject(payload.error);
+      });
+    }
+    const stop = () => resolve();
+    signal.addEventListener("abort", stop);
+    if (signal.aborted) stop();
+    try {
+      await consumer.connect();
+      if (!isKafkaJs) requireFromBeginning(consumer);
+      await consumer.subscribe({ topic: prefix + this.#queue.topic, ...isKafkaJs && { fromBeginning: true } });
+      const started = consumer.run({
+        // Confluent's auto-commit is safe either way: it covers only resolved offsets.
+        ...isKafkaJs && { autoCommit: false },
+        eachBatchAutoResolve: false,
+        partitionsConsumedConcurrently: concurrency,
+        eachBatch: (batch: Batch) => this.#processBatch(batch),
+      });
+      // In kafkajs, run() also resolves if the consumer crashed while joining.
+      await Promise.race([ended, started.then(() => hasCrashed || onJoined())]);
+      await ended;
+    } finally {
+      signal.removeEventListener("abort", stop);
+      await consumer.disconnect().catch(() => {});
+    }
+  }
+
+  /** Processes one partition's batch in order and commits its offsets. */
+  async #processBatch(given: Batch): Promise<void> {
+    const lost = this.#lost;
+    const { topic, partition, messages } = given.batch;
+    let received: string | undefined;
+    let committedAt = performance.now();
+    const commit = async () => {
+      if (received === undefined) return;
+      const offset = `${BigInt(received) + 1n}`;
+      received = undefined;
+      committedAt = performance.now();
+      if (isConfluentConsumer(this.#consumer)) await this.#consumer.commitOffsets([{ topic, partition, offset }]);
+      else await given.commitOffsetsIfNecessary({ topics: [{ topic, partitions: [{ partition, offset }] }] });
+    };
+    for (const message of messages) {
+      if (this.#options.signal.aborted || lost.signal.aborted || !given.isRunning() || given.isStale()) break;
+      if (!await this.#process(message, given, lost)) break;
+      received = message.offset;
+      given.resolveOffset(received);
+      if (performance.now() - committedAt >= COMMIT_EVERY_MS) await commit();
+    }
+    await commit();
+    if (!lost.signal.aborted) return;
+    if (this.#lost === lost) this.#lost = new AbortController();
+    // Rethrowing the heartbeat's error makes the client rejoin. The partition's next owner gets the remaining messages.
+    throw lost.signal.reason;
+  }
+
+  /** Processes a message while sending heartbeats. Returns whether its outcome was recorded. */
+  async #process(message: Delivered, { heartbeat }: Batch, lost: AbortController): Promise<boolean> {
+    const done = new AbortController();
+    const beating = (async () => {
+      while (!done.signal.aborted && !lost.signal.aborted) {
+        await heartbeat().catch((error) => lost.abort(error));
+        await systemClock.sleep(HEARTBEAT_EVERY_MS, done.signal);
+      }
+    })();
+    const signal = AbortSignal.any([this.#options.signal, lost.signal]);
+    try {
+      return await receiveWithRetry(() => this.#options.receive(toIncomingMessage(message, this.#queue.topic)), signal);
+    } finally {
+      done.abort();
+      await beating;
+    }
+  }
+}
+
+function isConfluentConsumer(consumer: KafkaConsumer | ConfluentConsumer): consumer is ConfluentConsumer {
+  return isConfluent(consumer);
+}

@@ -1,0 +1,75 @@
+import { Buffer } from "node:buffer";
+import type { KafkaRecord, ProducerConnection } from "../producer.ts";
+import { rootError } from "./errors.ts";
+
+/** The client takes the same hash of a key as Java's, but keeps its sign bit, and so may choose another partition. */
+const WITHOUT_SIGN_BIT = 0x7fffffff;
+
+/** The required part of a `Producer` of `@platformatic/kafka`. Create it without serializers. */
+export interface PlatformaticProducer {
+  /** Sends messages. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  send(options: any): Promise<unknown>;
+  /** Runs the partitioner. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  getSendTopicPartitions(options: any): Map<string, Set<number>>;
+  /** Disconnects. */
+  close(): Promise<void>;
+}
+
+export function isPlatformaticProducer(value: unknown): value is PlatformaticProducer {
+  return typeof (value as Partial<PlatformaticProducer> | null)?.getSendTopicPartitions === "function";
+}
+
+/** Sends with a producer of `@platformatic/kafka`, which connects and reconnects by itself. */
+export class PlatformaticConnection implements ProducerConnection {
+  readonly #producer: PlatformaticProducer;
+  readonly #isOwned: boolean;
+
+  /** @param isOwned whether to close the producer */
+  constructor(producer: PlatformaticProducer, isOwned: boolean) {
+    refuseSerializers(producer);
+    this.#producer = producer;
+    this.#isOwned = isOwned;
+  }
+
+  async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    try {
+      const messages = records.map((record) => this.#messageOf(topic, record));
+      // By default only the leader acknowledges. Idempotence adds nothing, because consumers skip duplicates.
+      await this.#producer.send({ messages, acks: -1, idempotent: false });
+      return records.map(() => undefined);
+    } catch (error) {
+      throw rootError(error);
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#isOwned) await this.#producer.close();
+  }
+
+  #messageOf(topic: string, { key, value, headers }: KafkaRecord): object {
+    const message = {
+      topic,
+      key: key === null ? undefined : Buffer.from(key),
+      value,
+      headers: new Map(Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)])),
+    };
+    // The client reduces this number to the topic's partitions. The mask leaves a custom partitioner's choice alone.
+    const [unreduced] = this.#producer.getSendTopicPartitions({ messages: [message] }).get(topic)!;
+    return { ...message, partition: unreduced! & WITHOUT_SIGN_BIT };
+  }
+}
+
+/** The client's `stringSerializers` turn bytes into nothing. A partitioner is shown the key after it is serialized. */
+function refuseSerializers(producer: PlatformaticProducer): void {
+  const key = Buffer.from("key");
+  let serialized: unknown;
+  const partitioner = (_message: unknown, given: unknown): number => {
+    serialized = given;
+    return 0;
+  };
+  producer.getSendTopicPartitions({ messages: [{ topic: "", key }], partitioner });
+  if (serialized === key) return;
+  throw new TypeError("Cannot publish to Kafka: owed sends bytes, so create the producer without serializers");
+}

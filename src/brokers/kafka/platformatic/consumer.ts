@@ -1,0 +1,62 @@
+/**
+ * The parts of a `Consumer` of `@platformatic/kafka` that owed uses.
+ * @module
+ */
+
+/** The required part of a `Consumer` of `@platformatic/kafka`. Create it without deserializers. */
+export interface PlatformaticConsumer {
+  /** Joins the group, and opens a stream of messages. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  consume(options: any): Promise<unknown>;
+  /** Commits offsets. */
+  // deno-lint-ignore no-explicit-any -- typed by the client library
+  commit(options: any): Promise<void>;
+  /** Leaves the group and disconnects. */
+  close(force?: boolean): Promise<void>;
+}
+
+/** The rest of that class's public members. They are not exported, so that they do not become part of owed's API. */
+export interface Consumer extends Omit<PlatformaticConsumer, "consume"> {
+  readonly groupId: string;
+  /** The subscribed topics. A topic stays subscribed while a stream reads it, or once it is tracked. */
+  readonly topics: { track(topic: string): unknown };
+  readonly assignments: readonly { readonly partitions: readonly number[] }[] | null;
+  readonly connections: { close(): Promise<void> };
+  /** False while it rejoins its group. */
+  isActive(): boolean;
+  consume(options: object, callback: (error: unknown, stream?: MessageStream) => void): void;
+  joinGroup(): Promise<unknown>;
+  metadata(options: object): Promise<{ readonly topics: ReadonlyMap<string, { readonly partitionsCount: number }> }>;
+  listOffsets(options: object): Promise<Offsets>;
+  listCommittedOffsets(options: object): Promise<Offsets>;
+  on(event: string, listener: (payload: unknown) => void): unknown;
+  off(event: string, listener: (payload: unknown) => void): unknown;
+}
+
+/** By topic and partition. */
+type Offsets = ReadonlyMap<string, readonly bigint[]>;
+
+/** The messages of all assigned partitions. It fetches only while it is being read. */
+export interface MessageStream extends AsyncIterable<Message> {
+  readonly destroyed: boolean;
+  destroy(): unknown;
+  on(event: "error" | "offsets" | "fetch", listener: (error?: unknown) => void): unknown;
+}
+
+export interface Message {
+  readonly partition: number;
+  readonly offset: bigint;
+  readonly leaderEpoch: number;
+  readonly key: Uint8Array | undefined;
+  readonly value: Uint8Array | undefined;
+  readonly headerEntries: readonly (readonly [name: Uint8Array, value: Uint8Array | undefined])[];
+}
+
+export function isPlatformaticConsumer(consumer: object): consumer is PlatformaticConsumer {
+  const { consume, joinGroup } = consumer as Partial<Consumer>;
+  return typeof consume === "function" && typeof joinGroup === "function";
+}
+
+export function assignedPartitions({ assignments }: Consumer): number[] {
+  return assignments?.flatMap(({ partitions }) => partitions) ?? [];
+}

@@ -1,0 +1,88 @@
+import type { Queue } from "../../../messaging/subscription.ts";
+import { systemClock } from "../../../util/clock.ts";
+import { untilAborted } from "../../../util/timeout.ts";
+import { type ConsumeOptions, type GroupMember, type MemberListener, UnusableConsumer } from "../member.ts";
+import { Assignment } from "./assignment.ts";
+import type { Consumer, PlatformaticConsumer } from "./consumer.ts";
+import { rootError } from "./errors.ts";
+
+const RETRY_MS = 1000;
+const COUNT_PARTITIONS_EVERY_MS = 5000;
+
+/**
+ * A consumer of `@platformatic/kafka`, which sends heartbeats and rejoins its group by itself.
+ *
+ * It is kept through an outage for as long as it is in its group. A replacement would have to wait for the old member's
+ * session to end, if that member cannot reach the cluster to leave.
+ */
+export class PlatformaticMember implements GroupMember {
+  readonly #consumer: Consumer;
+  readonly #queue: Queue;
+  readonly #topic: string;
+  readonly #options: ConsumeOptions;
+  /** Aborts, with the error, when the consumer must be replaced. */
+  readonly #crashed = new AbortController();
+  /** Aborts when the member stops or crashes. */
+  readonly #signal: AbortSignal;
+
+  constructor(consumer: PlatformaticConsumer, queue: Queue, options: ConsumeOptions) {
+    this.#consumer = consumer as unknown as Consumer;
+    this.#queue = queue;
+    this.#topic = options.prefix + queue.topic;
+    this.#options = options;
+    this.#signal = AbortSignal.any([options.signal, this.#crashed.signal]);
+  }
+
+  async run(listener: MemberListener): Promise<void> {
+    const consumer = this.#consumer;
+    consumer.on("error", (error) => this.#crashed.abort(error));
+    consumer.on("consumer:heartbeat:stalled", () => this.#crashed.abort(new Error("Request timed out: heartbeat")));
+    // Otherwise the end of each stream would unsubscribe, and the next stream would start a rebalance.
+    consumer.topics.track(this.#topic);
+    try {
+      const partitionCount = await untilAborted(this.#countPartitions(), this.#signal);
+      if (partitionCount === undefined) return;
+      void this.#rejoinForNewPartitions(partitionCount);
+      while (!this.#signal.aborted) await this.#consumeUntilRebalance(listener);
+      if (this.#options.signal.aborted) return;
+      listener.onCrash();
+      throw this.#crashed.signal.reason;
+    } catch (error) {
+      throw error instanceof UnusableConsumer ? error : rootError(error);
+    } finally {
+      this.#crashed.abort();
+      // If Kafka refuses the request to leave, the client keeps its connections.
+      await consumer.close(true).catch(() => consumer.connections.close());
+    }
+  }
+
+  async #consumeUntilRebalance({ onJoined, onOutage }: MemberListener): Promise<void> {
+    const options = { ...this.#options, signal: this.#signal };
+    const onLost = (error: unknown): void => this.#crashed.abort(error);
+    try {
+      await new Assignment(this.#consumer, this.#queue, options, { onReceiving: onJoined, onLost }).run();
+    } catch (error) {
+      if (error instanceof UnusableConsumer || !this.#consumer.isActive()) return onLost(error);
+      onOutage(rootError(error));
+      await systemClock.sleep(RETRY_MS, this.#signal);
+    }
+  }
+
+  /** The client does not notice that a topic has gained partitions, so nobody would read them. */
+  async #rejoinForNewPartitions(knownCount: number): Promise<void> {
+    while (true) {
+      await systemClock.sleep(COUNT_PARTITIONS_EVERY_MS, this.#signal);
+      if (this.#signal.aborted) return;
+      // The stream reports an outage.
+      const count = await this.#countPartitions().catch(() => knownCount);
+      if (count === knownCount || !this.#consumer.isActive()) continue;
+      knownCount = count;
+      await this.#consumer.joinGroup().catch((error) => this.#crashed.abort(error));
+    }
+  }
+
+  async #countPartitions(): Promise<number> {
+    const { topics } = await this.#consumer.metadata({ topics: [this.#topic] });
+    return topics.get(this.#topic)!.partitionsCount;
+  }
+}
