@@ -1,0 +1,4 @@
+import { confluent } from "./clients.ts";
+import { securitySuite } from "./security_suite.ts";
+
+securitySuite(confluent);

@@ -1,0 +1,4 @@
+import { kafkajs } from "./clients.ts";
+import { securitySuite } from "./security_suite.ts";
+
+securitySuite(kafkajs);

@@ -1,0 +1,4 @@
+import { platformatic } from "./clients.ts";
+import { securitySuite } from "./security_suite.ts";
+
+securitySuite(platformatic);
