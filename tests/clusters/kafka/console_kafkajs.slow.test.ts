@@ -1,0 +1,4 @@
+import { kafkajs } from "./clients.ts";
+import { consoleSuite } from "./console_suite.ts";
+
+consoleSuite(kafkajs);

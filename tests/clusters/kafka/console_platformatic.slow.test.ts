@@ -1,0 +1,4 @@
+import { platformatic } from "./clients.ts";
+import { consoleSuite } from "./console_suite.ts";
+
+consoleSuite(platformatic);
