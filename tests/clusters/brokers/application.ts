@@ -4,7 +4,7 @@ import postgres from "postgres4";
 import { checkOutbox, createOutbox, type EventDefinition, fire, type Outbox, publish } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
-import { writeExample } from "../../support/doc_module.ts";
+import { writeExample, writeModule } from "../../support/doc_module.ts";
 import { type StartedProcess, startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { ClusterKind, Host } from "./cluster.ts";
@@ -66,7 +66,10 @@ export class Application implements AsyncDisposable {
 
   /** Starts a worker whose client lists the first three of these hosts, in this order. */
   start(role: Role, hosts: readonly Host[], edit = (example: string) => example): StartedProcess {
-    const { path } = this.#cleanup.use(writeExample("docs/messaging/brokers.md", this.#kind.name));
+    const { name, example } = this.#kind;
+    const { path } = this.#cleanup.use(
+      example ? writeModule(example()) : writeExample("docs/messaging/brokers.md", name),
+    );
     writeFileSync(path, edit(withAddresses(readFileSync(path, "utf8"), hosts)));
     const args = [role, path, this.database.url, this.database.schema];
     // Under NODE_ENV=test, owed prints nothing by default.

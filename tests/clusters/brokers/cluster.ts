@@ -37,6 +37,8 @@ export interface ClusterKind {
   /** The heading above the example. */
   readonly name: string;
   start(): Promise<Cluster>;
+  /** The example's code, if it cannot run as the guide has it. */
+  example?(): string;
   /** Whether the guide warns that a crash of the leader loses the messages that it had not replicated. */
   readonly losesUnreplicated?: boolean;
 }
