@@ -56,8 +56,8 @@ const OVERHEAD_BYTES = 600;
  * without affecting the rest of its batch. Binary-mode CloudEvents use the Kafka binding: `ce_` headers with plain text
  * values.
  *
- * @param producer a producer of `@platformatic/kafka` without serializers, which the caller must close, or a function
- * that creates one for the broker to close
+ * @param producer a function that creates a producer of `@platformatic/kafka` without serializers. The broker closes
+ * it, and replaces it if it gets no reply. Or such a producer itself, which the caller must close
  * @throws {TypeError | RangeError} for an invalid option, or a producer that serializes keys
  *
  * @example
@@ -151,7 +151,9 @@ function connectionFor(source: ProducerSource, name: string): ProducerConnection
   const isFactory = typeof source === "function" && !isProducer(source);
   // Reports a faulty factory at startup. No client opens anything before it is used.
   const first = isFactory ? source() : source;
-  if (isPlatformaticProducer(first)) return new PlatformaticConnection(first, isFactory);
+  if (isPlatformaticProducer(first)) {
+    return new PlatformaticConnection(first, isFactory ? source as () => PlatformaticProducer : undefined);
+  }
   const producer = checkedProducer(first);
   const factory = isFactory ? source as KafkaProducerFactory : undefined;
   if (isConfluent(producer)) return new ConfluentConnection(producer, factory);

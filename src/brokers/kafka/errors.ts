@@ -18,7 +18,8 @@ export const FATAL = -150;
 const UNKNOWN_TOPIC_OR_PARTITION = 3;
 const LEADER_NOT_AVAILABLE = 5;
 const INVALID_TOPIC_EXCEPTION = 17;
-const TOPIC_AUTHORIZATION_FAILED = 29;
+export const TOPIC_AUTHORIZATION_FAILED = 29;
+const GROUP_AUTHORIZATION_FAILED = 30;
 
 // Names are those of kafkajs; Confluent's client has the same codes. Negative codes are local to librdkafka.
 const REJECTIONS: readonly Rejection[] = [
@@ -85,6 +86,12 @@ export function isMetadataError(error: unknown): boolean {
     code === TOPIC_AUTHORIZATION_FAILED;
 }
 
+/** Whether a consumer's topic is missing, forbidden or has an invalid name, or its group is forbidden. */
+export function isUnusableTopicOrGroup(error: unknown): boolean {
+  return hasCode(error, GROUP_AUTHORIZATION_FAILED) ||
+    (isMetadataError(error) && !hasCode(error, LEADER_NOT_AVAILABLE));
+}
+
 /** Whether Kafka gives this error while it creates a topic: as unknown at first, and then without a leader. */
 export function mayBeNewTopic(error: unknown): boolean {
   return hasCode(error, UNKNOWN_TOPIC_OR_PARTITION) || hasCode(error, LEADER_NOT_AVAILABLE);
@@ -104,6 +111,8 @@ const CAUSES: CauseTable = [
   ["unreachable", /Error (-187|-192|-193|-195|-181) |Connection timeout|has not connected yet|BrokerNotFound/],
   ["connectionLost", /Error 13 |Closed connection/],
   ["noReply", /Error -185 |RequestTimeoutError/],
+  // kafkajs counts as connected to a host that never answered its first request, and then fails with this text.
+  ["noReply", /Broker not connected/],
 ];
 
 /** Maps an error that concerns no single message or topic to its cause. */
@@ -125,7 +134,7 @@ export function describeConsumerError(error: unknown): string {
     const codec = /(\w+) compression not implemented/.exec(String(cause.message))?.[1];
     if (codec === undefined) continue;
     return `the topic has ${codec}-compressed messages, and kafkajs has no ${codec} codec; register one in ` +
-      `CompressionCodecs, or use @confluentinc/kafka-javascript`;
+      `CompressionCodecs, or use @confluentinc/kafka-javascript or @platformatic/kafka`;
   }
   return describeClientError(error);
 }

@@ -1,4 +1,4 @@
-import { isMetadataError, rejectionOf } from "./errors.ts";
+import { causeOf, isMetadataError, rejectionOf } from "./errors.ts";
 import { ConfirmingSender } from "./kafkajs_confirms.ts";
 import {
   createProducer,
@@ -24,6 +24,8 @@ interface Session {
  * A producer asks for the metadata of every topic that it has ever used. If one is deleted, forbidden or offline, the
  * whole request fails, with an error that names no topic. After such an error the shared producer is replaced, and the
  * topic uses temporary producers until it accepts a batch. Their errors can only be that topic's own.
+ *
+ * The shared producer is also replaced if it gets no reply, because it would keep sending to the same frozen host.
  */
 export class KafkaJsConnection implements ProducerConnection {
   readonly #sender: ConfirmingSender;
@@ -50,9 +52,10 @@ export class KafkaJsConnection implements ProducerConnection {
     if (this.#isolatedTopics.has(topic)) return await this.#sendIsolated(topic, records);
     const session = this.#shared;
     const errors = await this.#sendWith(session, topic, records);
-    if (!errors.some(isMetadataError) || this.#isClosed) return errors;
-    if (session === this.#shared) this.#replaceShared();
-    if (!this.#canReplace) return errors;
+    if (this.#isClosed) return errors;
+    const hasMetadataError = errors.some(isMetadataError);
+    if (session === this.#shared && (hasMetadataError || errors.some(isNoReply))) this.#replaceShared();
+    if (!hasMetadataError || !this.#canReplace) return errors;
     this.#isolatedTopics.add(topic);
     const failed = records.filter((_, i) => errors[i] !== undefined);
     const results = await this.#sendIsolated(topic, failed).catch((error) => failed.map(() => failureFrom(error)));
@@ -117,4 +120,8 @@ export class KafkaJsConnection implements ProducerConnection {
     if (session === this.#shared || session.activeSends > 0 || !this.#owned.delete(session)) return;
     disconnect(session.producer).catch(() => {});
   }
+}
+
+function isNoReply(error: unknown): boolean {
+  return error !== undefined && causeOf(error) === "noReply";
 }

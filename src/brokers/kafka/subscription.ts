@@ -7,8 +7,11 @@ import { type ConsumeOptions, type GroupMember, UnusableConsumer } from "./membe
 import { isPlatformaticConsumer, type PlatformaticConsumer } from "./platformatic/consumer.ts";
 import { PlatformaticMember } from "./platformatic/member.ts";
 
-/** How often a starting consumer asks again for a topic that Kafka may be creating. The waits total 7.5 seconds. */
-const NEW_TOPIC_RETRIES = 4;
+/**
+ * How often a starting consumer is replaced while Kafka may be creating its topic, or a host is silent. The waits in
+ * between total 7.5 seconds.
+ */
+const STARTUP_RETRIES = 4;
 
 type AnyConsumer = PlatformaticConsumer | KafkaConsumer | ConfluentConsumer;
 
@@ -25,7 +28,7 @@ export interface KafkaSubscriptionOptions {
  * outages. After a rebalance, messages past the committed offset are redelivered and deduplicated.
  *
  * @param open creates a consumer of `@platformatic/kafka` for the group, without deserializers; called again after a
- * crash
+ * crash, or if it gets no reply
  * @throws {TypeError} for an unknown option or invalid prefix
  *
  * @example
@@ -132,7 +135,8 @@ async function consumeQueue(
     onOutage: work.onOutage,
     causeOf,
     // A consumer that crashes has connected and subscribed, so its setup works, even if it has yet to join its group.
-    isTransient: (error, failures) => isReplacingCrashed || (mayBeNewTopic(error) && failures <= NEW_TOPIC_RETRIES),
+    isTransient: (error, failures) =>
+      isReplacingCrashed || (failures <= STARTUP_RETRIES && (mayBeNewTopic(error) || causeOf(error) === "noReply")),
     fatalReason: (error) => error instanceof UnusableConsumer ? error.message : undefined,
     describeError: describeConsumerError,
   });

@@ -1,6 +1,8 @@
 import { Buffer } from "node:buffer";
+import { causeOf } from "../errors.ts";
 import type { KafkaRecord, ProducerConnection } from "../producer.ts";
 import { rootError } from "./errors.ts";
+import { requireReply } from "./silence.ts";
 
 /** The client takes the same hash of a key as Java's, but keeps its sign bit, and so may choose another partition. */
 const WITHOUT_SIGN_BIT = 0x7fffffff;
@@ -23,29 +25,43 @@ export function isPlatformaticProducer(value: unknown): value is PlatformaticPro
 
 /** Sends with a producer of `@platformatic/kafka`, which connects and reconnects by itself. */
 export class PlatformaticConnection implements ProducerConnection {
-  readonly #producer: PlatformaticProducer;
-  readonly #isOwned: boolean;
+  readonly #factory: (() => PlatformaticProducer) | undefined;
+  #producer: PlatformaticProducer;
+  #isClosed = false;
 
-  /** @param isOwned whether to close the producer */
-  constructor(producer: PlatformaticProducer, isOwned: boolean) {
+  /** @param factory what created the producer, unless the application owns it */
+  constructor(producer: PlatformaticProducer, factory: (() => PlatformaticProducer) | undefined) {
     refuseSerializers(producer);
     this.#producer = producer;
-    this.#isOwned = isOwned;
+    this.#factory = factory;
   }
 
   async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    const producer = this.#producer;
     try {
       const messages = records.map((record) => this.#messageOf(topic, record));
       // By default only the leader acknowledges. Idempotence adds nothing, because consumers skip duplicates.
-      await this.#producer.send({ messages, acks: -1, idempotent: false });
+      const sending = producer.send({ messages, acks: -1, idempotent: false });
+      await (this.#factory ? requireReply(sending) : sending);
       return records.map(() => undefined);
-    } catch (error) {
-      throw rootError(error);
+    } catch (thrown) {
+      const error = rootError(thrown);
+      if (causeOf(error) === "noReply") this.#replace(producer);
+      throw error;
     }
   }
 
   async close(): Promise<void> {
-    if (this.#isOwned) await this.#producer.close();
+    this.#isClosed = true;
+    if (this.#factory) await this.#producer.close();
+  }
+
+  /** Closing the silent producer also ends its retries. */
+  #replace(silent: PlatformaticProducer): void {
+    if (!this.#factory || this.#isClosed || silent !== this.#producer) return;
+    this.#producer = this.#factory();
+    // A factory may return the same producer each time.
+    if (this.#producer !== silent) silent.close().catch(() => {});
   }
 
   #messageOf(topic: string, { key, value, headers }: KafkaRecord): object {

@@ -1,6 +1,8 @@
 import { withFailureCause } from "../../../util/failure_policy.ts";
 import { causeIn, type CauseTable } from "../../shared/causes.ts";
-import { causeOf } from "../errors.ts";
+import { causeOf, rejectionOf } from "../errors.ts";
+import { UnusableConsumer } from "../member.ts";
+import { Silence } from "./silence.ts";
 
 const UNKNOWN_TOPIC_OR_PARTITION = 3;
 
@@ -10,6 +12,8 @@ const CAUSES: CauseTable = [
   ["misconfigured", /Broker requires TLS|PLT_KFK_UNSUPPORTED/],
   ["unreachable", /Connection (to \S+|ready) timed out|broker is not available|Cannot find broker|waiting for ready/],
   ["noReply", /Request timed out/],
+  // owed has replaced the producer during this send.
+  ["connectionLost", /Client (is )?closed|pool is closed/],
 ];
 
 interface NestedError {
@@ -27,9 +31,16 @@ interface NestedError {
  * can hold payloads. This returns a copy of the one that explains the failure, in the form that `../errors.ts` reads.
  */
 export function rootError(error: unknown): Error {
+  if (error instanceof Silence || error instanceof UnusableConsumer) return error;
   const leaves = leavesOf(error).map(copyOf);
   // A dead host at the end of the list must not hide that the others refused the password.
-  return leaves.find((leaf) => causeOf(leaf) === "credentialsRejected") ?? leaves.at(-1)!;
+  const rejectedLogin = leaves.find((leaf) => causeOf(leaf) === "credentialsRejected");
+  // The last try can fail because the earlier ones did, as when it finds its fetch session out of date.
+  return rejectedLogin ?? leaves.findLast(isExplained) ?? leaves.at(-1)!;
+}
+
+function isExplained(error: Error): boolean {
+  return rejectionOf(error) !== undefined || causeOf(error) !== "unknown";
 }
 
 function leavesOf(error: unknown): NestedError[] {

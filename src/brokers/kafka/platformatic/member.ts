@@ -5,9 +5,10 @@ import { type ConsumeOptions, type GroupMember, type MemberListener, UnusableCon
 import { Assignment } from "./assignment.ts";
 import type { Consumer, PlatformaticConsumer } from "./consumer.ts";
 import { rootError } from "./errors.ts";
+import { requireReply, Silence } from "./silence.ts";
 
 const RETRY_MS = 1000;
-const COUNT_PARTITIONS_EVERY_MS = 5000;
+const METADATA_EVERY_MS = 5000;
 
 /**
  * A consumer of `@platformatic/kafka`, which sends heartbeats and rejoins its group by itself.
@@ -42,13 +43,13 @@ export class PlatformaticMember implements GroupMember {
     try {
       const partitionCount = await untilAborted(this.#countPartitions(), this.#signal);
       if (partitionCount === undefined) return;
-      void this.#rejoinForNewPartitions(partitionCount);
+      void this.#watchMetadata(partitionCount);
       while (!this.#signal.aborted) await this.#consumeUntilRebalance(listener);
       if (this.#options.signal.aborted) return;
       listener.onCrash();
       throw this.#crashed.signal.reason;
     } catch (error) {
-      throw error instanceof UnusableConsumer ? error : rootError(error);
+      throw rootError(error);
     } finally {
       this.#crashed.abort();
       // If Kafka refuses the request to leave, the client keeps its connections.
@@ -68,21 +69,25 @@ export class PlatformaticMember implements GroupMember {
     }
   }
 
-  /** The client does not notice that a topic has gained partitions, so nobody would read them. */
-  async #rejoinForNewPartitions(knownCount: number): Promise<void> {
+  /** The client notices neither a frozen host, nor that its topic has gained partitions, which nobody would read. */
+  async #watchMetadata(partitionCount: number): Promise<void> {
+    const consumer = this.#consumer;
     while (true) {
-      await systemClock.sleep(COUNT_PARTITIONS_EVERY_MS, this.#signal);
+      await systemClock.sleep(METADATA_EVERY_MS, this.#signal);
       if (this.#signal.aborted) return;
-      // The stream reports an outage.
-      const count = await this.#countPartitions().catch(() => knownCount);
-      if (count === knownCount || !this.#consumer.isActive()) continue;
-      knownCount = count;
-      await this.#consumer.joinGroup().catch((error) => this.#crashed.abort(error));
+      const count = await this.#countPartitions().catch((error) => {
+        // During a rebalance, the request may wait behind the one to rejoin. The stream reports other errors.
+        if (error instanceof Silence && consumer.isActive()) this.#crashed.abort(error);
+        return partitionCount;
+      });
+      if (count === partitionCount || !consumer.isActive()) continue;
+      partitionCount = count;
+      await consumer.joinGroup().catch((error) => this.#crashed.abort(error));
     }
   }
 
   async #countPartitions(): Promise<number> {
-    const { topics } = await this.#consumer.metadata({ topics: [this.#topic] });
+    const { topics } = await requireReply(this.#consumer.metadata({ topics: [this.#topic] }));
     return topics.get(this.#topic)!.partitionsCount;
   }
 }

@@ -1,0 +1,80 @@
+/** A first host that accepts connections and answers nothing, while every node of the cluster works. */
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { Consumer, Producer } from "@platformatic/kafka";
+import { Kafka, logLevel } from "kafkajs";
+import { kafkaBroker, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
+import { message, untilSent, worker } from "../../brokers/suite.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
+import { tcpProxy } from "../../support/tcp_proxy.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { sharedKraft } from "./kraft.ts";
+import { expectReceived } from "./workload.ts";
+
+const cluster = sharedKraft({ size: 1 });
+
+/** Like the guide's factories, gives each new client another first host. It also counts the clients. */
+function rotating(...hosts: string[]) {
+  const next = () => {
+    const listed = [...hosts];
+    hosts.push(hosts.shift()!);
+    next.calls++;
+    return listed;
+  };
+  next.calls = 0;
+  return next;
+}
+
+const platformatic = {
+  name: "@platformatic/kafka",
+  broker: (hosts: () => string[], prefix: string) =>
+    kafkaBroker(() => new Producer({ clientId: "test", bootstrapBrokers: hosts(), metadataMaxAge: 0 }), { prefix }),
+  subscription: (hosts: () => string[], prefix: string) =>
+    kafkaSubscription(
+      (group) => new Consumer({ clientId: "test", bootstrapBrokers: hosts(), groupId: prefix + group }),
+      {
+        prefix,
+      },
+    ),
+};
+
+const kafkaAt = (brokers: string[]) => new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 10_000 });
+const kafkajs = {
+  name: "kafkajs",
+  broker: (hosts: () => string[], prefix: string) => kafkaBroker(() => kafkaAt(hosts()).producer(), { prefix }),
+  subscription: (hosts: () => string[], prefix: string) =>
+    kafkaSubscription((group) => kafkaAt(hosts()).consumer({ groupId: prefix + group }), { prefix }),
+};
+
+// kafkajs leaves its first host once it knows the cluster's own addresses.
+const CASES = [[platformatic, "before they start"], [platformatic, "while they work"], [
+  kafkajs,
+  "before they start",
+]] as const;
+
+for (const [client, when] of CASES) {
+  it(`the clients of ${client.name} are replaced if their first host falls silent ${when}`, async () => {
+    const [kafka, logs] = [await cluster(), await recordLogs()];
+    const prefix = `${crypto.randomUUID()}.`;
+    await kafka.createTopic(`${prefix}order.placed`);
+    await using proxy = await tcpProxy(`tcp://${kafka.brokers[0]}`);
+    const hosts = [new URL(proxy.url).host, ...kafka.brokers];
+    const [ofProducer, ofConsumer] = [rotating(...hosts), rotating(...hosts)];
+    await using broker = client.broker(ofProducer, prefix);
+    const subscription = () => Promise.resolve(client.subscription(ofConsumer, prefix));
+
+    if (when === "before they start") proxy.stall();
+    const publishing = untilSent(broker, message(0));
+    await using one = await worker({ subscription }, "search");
+    await publishing;
+    await expectReceived([0], one);
+    proxy.stall();
+    await untilSent(broker, message(1));
+    await waitFor(() => ofConsumer.calls > 1, { what: "another consumer" });
+    await untilSent(broker, message(2));
+    await expectReceived([0, 1, 2], one);
+
+    assert.equal(ofProducer.calls, 2);
+    assert.match(logs.everything, /could not consume .*: no reply/);
+  });
+}
