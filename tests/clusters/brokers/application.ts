@@ -8,7 +8,7 @@ import { writeExample, writeModule } from "../../support/doc_module.ts";
 import { type StartedProcess, startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { ClusterKind, Host } from "./cluster.ts";
-import { eventOf } from "./event.ts";
+import { eventOf, keyOf, KEYS } from "./event.ts";
 
 type Role = "publisher" | "consumer";
 
@@ -112,12 +112,13 @@ export class Application implements AsyncDisposable {
     await this.until("every delivery to settle", async () => !(await this.deliveries()).some(isOwed));
   }
 
-  /** Waits until everything fired so far is published, and the consumer has handled an event that is fired later. */
+  /** Waits until everything fired so far is published, and the consumer has handled a later event of each key. */
   async untilProgress(): Promise<void> {
     const last = this.fired;
-    await this.until(`event ${last} to be published, and a later one handled`, async () => {
+    await this.until(`event ${last} to be published, and later ones handled`, async () => {
       const isPublished = [...await this.published()].filter((n) => n <= last).length === last;
-      return isPublished && (await this.handled()).some((n) => n > last + 1);
+      // On Kafka, a fault can stop the keys of one partition only.
+      return isPublished && new Set((await this.handled()).filter((n) => n > last + 1).map(keyOf)).size === KEYS;
     });
   }
 

@@ -15,6 +15,8 @@ export interface Host {
 /** A running cluster, as the scenarios see it. Disposal kills it. */
 export interface Cluster extends AsyncDisposable {
   readonly hosts: readonly Host[];
+  /** Creates a topic unless it exists. Set only if running a consumer once may not create it. */
+  createTopic?(topic: string): Promise<void>;
   /** Waits until every host has joined, and every copy of the topic has caught up. */
   untilHealthy(topic: string): Promise<void>;
   /** The host that takes the topic's writes. */

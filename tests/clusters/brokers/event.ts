@@ -1,6 +1,6 @@
 import { event, type EventDefinition } from "../../../mod.ts";
 
-const KEYS = 10;
+export const KEYS = 10;
 
 /** The ordering key of the event with this number. */
 export function keyOf(n: number): string {

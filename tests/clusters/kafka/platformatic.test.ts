@@ -1,5 +1,96 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { compatibilityPartitioner, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
+import { kafkaBroker } from "../../../src/brokers/kafka/mod.ts";
+import { message, send, worker } from "../../brokers/suite.ts";
+import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { kafkaBrokerSuite } from "./broker_suite.ts";
 import { platformatic } from "./clients.ts";
 import { sharedKraft } from "./kraft.ts";
+import { expectReceived, placeWithTopic, publishNumbers, range, untilCommitted } from "./workload.ts";
 
-kafkaBrokerSuite(platformatic, sharedKraft());
+const cluster = sharedKraft();
+
+kafkaBrokerSuite(platformatic, cluster);
+
+describe("the settings of @platformatic/kafka", () => {
+  it("cannot turn off Kafka's acknowledgement", async () => {
+    const topic = { config: { "cleanup.policy": "compact" } };
+    await using place = await placeWithTopic(platformatic, await cluster(), topic, { producer: { acks: 0 } });
+    await assert.rejects(send(place.broker, message("keyless")), /set a key if it is compacted/);
+  });
+
+  it("cannot commit a message before it is recorded", async () => {
+    const kafka = await cluster();
+    const consumer = { autocommit: 100 };
+    await using place = await placeWithTopic(platformatic, kafka, { partitions: 1 }, { consumer });
+    await publishNumbers(place, range(0, 5));
+    let refusals = 0;
+    await using first = await worker(place, "search", {
+      receive({ key }) {
+        if (key === "k2") throw new Error(`the database is down (${++refusals})`);
+      },
+    });
+    await untilCommitted(kafka, place, 2);
+    await waitFor(() => refusals > 1, { what: "a retry" });
+    await first.stop();
+    await using second = await worker(place, "search");
+    await expectReceived(range(2, 5), second);
+  });
+
+  it("choose Java's partition by default, and keep a custom partitioner's", async () => {
+    const kafka = await cluster();
+    async function countsWith(partitioner?: unknown): Promise<string[]> {
+      await using place = await placeWithTopic(platformatic, kafka, { partitions: 3 }, { producer: { partitioner } });
+      await send(place.broker, ...range(0, 60).map((n) => message(n, { key: `k${n}` })));
+      const offsets = await kafka.administer((admin) => admin.fetchTopicOffsets(place.topic));
+      return offsets.toSorted((a, b) => a.partition - b.partition).map(({ high }) => high);
+    }
+    assert.deepEqual(await countsWith(), await countsWith(compatibilityPartitioner));
+    assert.deepEqual(await countsWith(() => 1), ["0", "60", "0"]);
+  });
+
+  it("are refused if they have serializers", () => {
+    const options = { clientId: "test", bootstrapBrokers: ["127.0.0.1:1"], serializers: stringSerializers };
+    assert.throws(() => kafkaBroker(() => new Producer(options)), /create the producer without serializers/);
+  });
+
+  it("end the subscription if they have deserializers, and the message stays", async () => {
+    const kafka = await cluster();
+    await using place = await placeWithTopic(platformatic, kafka);
+    await publishNumbers(place, [0]);
+    const consumer = { deserializers: stringDeserializers };
+    const running = platformatic.subscription(kafka.brokers, { prefix: place.prefix, consumer }).run(
+      [{ topic: "order.placed", name: "search.order.placed" }],
+      () => assert.fail("a message was handed over"),
+      { concurrency: 1, signal: new AbortController().signal, onReady() {} },
+    );
+    await assert.rejects(running, /create the consumer without deserializers/);
+    await using one = await worker(place, "search");
+    await expectReceived([0], one);
+  });
+});
+
+describe("a broker on @platformatic/kafka", () => {
+  it("closes the producer that it created, and not the application's", async () => {
+    const options = { clientId: "test", bootstrapBrokers: (await cluster()).brokers };
+    const [created, given] = [new Producer(options), new Producer(options)];
+    await Promise.all([kafkaBroker(() => created).close(), kafkaBroker(given).close()]);
+    assert.deepEqual([created.closed, given.closed], [true, false]);
+    await given.close();
+  });
+});
+
+describe("a worker on @platformatic/kafka", () => {
+  it("finishes and commits its running message when it stops", async () => {
+    await using place = await placeWithTopic(platformatic, await cluster(), { partitions: 1 });
+    await publishNumbers(place, range(0, 3));
+    const begun = Promise.withResolvers<void>();
+    await using first = await worker(place, "search", { receive: () => (begun.resolve(), takeTime(300)) });
+    await begun.promise;
+    await first.stop();
+    await using second = await worker(place, "search");
+    await expectReceived(range(first.taken.length, 3), second);
+    assert.equal(first.bodies[0], 0);
+  });
+});

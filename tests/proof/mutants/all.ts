@@ -5,6 +5,7 @@ import { databaseClusterMutants } from "./database_clusters.ts";
 import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
 import { kafkaMutants } from "./kafka.ts";
+import { platformaticMutants } from "./kafka_platformatic.ts";
 import { limitMutants } from "./limits.ts";
 import type { Mutant } from "./mutant.ts";
 import { mysqlMutants } from "./mysql.ts";
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...connectionMutants,
   ...databaseClusterMutants,
   ...kafkaMutants,
+  ...platformaticMutants,
   ...limitMutants,
   ...partnerMutants,
   ...pauseMutants,

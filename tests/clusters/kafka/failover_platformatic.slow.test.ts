@@ -1,0 +1,4 @@
+import { clusterSuite } from "../brokers/scenarios.ts";
+import { startKraft } from "./kraft.ts";
+
+clusterSuite({ name: "Kafka", start: startKraft });

@@ -1,0 +1,28 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const FOLDER = "src/brokers/kafka/platformatic";
+const TEST = "tests/clusters/kafka/platformatic.test.ts";
+const SILENT_HOST = "tests/clusters/kafka/silent_host.slow.test.ts";
+
+/** The safeguards against the defaults and faults of `@platformatic/kafka`. */
+export const platformaticMutants: readonly Mutant[] = [
+  ...mutantsOf(`${FOLDER}/connection.ts`, TEST, [
+    ["Platformatic's sends wait for Kafka", "acks: -1, ", "", "cannot turn off"],
+    ["Platformatic's keys get Java's partition", "unreduced! & WITHOUT_SIGN_BIT", "undefined", "Java's partition"],
+    ["Platformatic's serializers are refused", "if (serialized === key) return", "return", "have serializers"],
+    [
+      "a silent producer of Platformatic is replaced",
+      "this.#replace(producer);",
+      ";",
+      "kafka are replaced",
+      SILENT_HOST,
+    ],
+  ]),
+  ...mutantsOf(`${FOLDER}/assignment.ts`, TEST, [
+    ["Platformatic's stream starts at the committed offsets", 'mode: "committed",', "", "before it is recorded"],
+    ["Platformatic's new group starts at the oldest message", 'fallbackMode: "earliest",', "", "before it is recorded"],
+    ["Platformatic commits nothing by itself", "autocommit: false,", "", "before it is recorded"],
+    ["Platformatic commits only recorded messages", "if (isRecorded) ", "", "before it is recorded"],
+    ["Platformatic's deserializers are refused", "refuseDeserializers(message);", "", "have deserializers"],
+  ]),
+];
