@@ -7,8 +7,9 @@ import { installPackage } from "./debian.ts";
 import { nodePath } from "./node.ts";
 
 const PACKAGE = "@confluentinc/kafka-javascript";
-// Each client release requires the librdkafka it was released with, or a later one.
-const CLIENT_VERSION = "1.9.0";
+/** Set `OWED_TEST_CONFLUENT` to test another release, such as 1.9.0, the oldest that is supported. */
+const CLIENT_VERSION = env.OWED_TEST_CONFLUENT ?? "1.11.1";
+// The newest on conda-forge. Client 1.11.1 ships with 2.16.0, and uses none of its additions.
 const LIBRDKAFKA_VERSION = "2.14.1";
 
 // The marker is written last, so an interrupted build is redone.

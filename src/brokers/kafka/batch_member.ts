@@ -1,7 +1,10 @@
 import { systemClock } from "../../util/clock.ts";
 import type { Queue } from "../../messaging/subscription.ts";
+import { untilAborted } from "../../util/timeout.ts";
 import { receiveWithRetry } from "../shared/retry.ts";
 import { isConfluent, requireFromBeginning } from "./confluent.ts";
+import { ConfluentLogin } from "./confluent_login.ts";
+import { ConfluentTopic, type TopicReader } from "./confluent_topic.ts";
 import {
   COMMIT_EVERY_MS,
   type ConsumeOptions,
@@ -9,6 +12,7 @@ import {
   type MemberListener,
   toIncomingMessage,
 } from "./member.ts";
+import { RetentionMonitor } from "./retention.ts";
 
 /** The client throttles these calls to its own `heartbeatInterval`. */
 const HEARTBEAT_EVERY_MS = 1000;
@@ -60,6 +64,7 @@ interface Delivered {
 export class BatchMember implements GroupMember {
   readonly #consumer: KafkaConsumer | ConfluentConsumer;
   readonly #queue: Queue;
+  readonly #topic: string;
   readonly #options: ConsumeOptions;
   /** Aborts when a heartbeat fails. Each partition finishes its current message, then the member rejoins. */
   #lost = new AbortController();
@@ -67,50 +72,65 @@ export class BatchMember implements GroupMember {
   constructor(consumer: KafkaConsumer | ConfluentConsumer, queue: Queue, work: ConsumeOptions) {
     this.#consumer = consumer;
     this.#queue = queue;
+    this.#topic = work.prefix + queue.topic;
     this.#options = work;
   }
 
-  async run({ onJoined, onCrash }: MemberListener): Promise<void> {
+  async run(listener: MemberListener): Promise<void> {
     const consumer = this.#consumer;
-    const { signal, prefix, concurrency } = this.#options;
-    const { promise: ended, resolve, reject } = Promise.withResolvers<void>();
-    // Prevents an unhandled rejection before it is awaited below.
-    ended.catch(() => {});
-    // Confluent's client has no events: it logs errors and retries by itself.
-    const isKafkaJs = !isConfluentConsumer(consumer);
-    let hasCrashed = false;
-    if (isKafkaJs) {
-      consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => {
-        hasCrashed = true;
-        onCrash();
-        reject(payload.error);
-      });
-    }
-    const stop = () => resolve();
-    signal.addEventListener("abort", stop);
-    if (signal.aborted) stop();
     try {
-      await consumer.connect();
-      if (!isKafkaJs) requireFromBeginning(consumer);
-      await consumer.subscribe({ topic: prefix + this.#queue.topic, ...isKafkaJs && { fromBeginning: true } });
-      const started = consumer.run({
-        // Confluent's auto-commit is safe either way: it covers only resolved offsets.
-        ...isKafkaJs && { autoCommit: false },
-        eachBatchAutoResolve: false,
-        partitionsConsumedConcurrently: concurrency,
-        eachBatch: (batch: Batch) => this.#processBatch(batch),
-      });
-      // In kafkajs, run() also resolves if the consumer crashed while joining.
-      await Promise.race([ended, started.then(() => hasCrashed || onJoined())]);
-      await ended;
+      if (isConfluentConsumer(consumer)) await this.#runConfluent(consumer, listener);
+      else await this.#runKafkaJs(consumer, listener);
     } finally {
-      signal.removeEventListener("abort", stop);
       await consumer.disconnect().catch(() => {});
     }
   }
 
+  async #runKafkaJs(consumer: KafkaConsumer, { onJoined, onCrash }: MemberListener): Promise<void> {
+    const { promise: crashed, reject } = Promise.withResolvers<never>();
+    // Prevents an unhandled rejection before it is awaited below.
+    crashed.catch(() => {});
+    let hasCrashed = false;
+    consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => {
+      hasCrashed = true;
+      onCrash();
+      reject(payload.error);
+    });
+    await consumer.connect();
+    await consumer.subscribe({ topic: this.#topic, fromBeginning: true });
+    const started = consumer.run({ ...this.#runConfig(), autoCommit: false });
+    // run() also resolves if the consumer crashed while joining.
+    const running = started.then(() => hasCrashed || onJoined()).then(() => crashed);
+    await untilAborted(Promise.race([crashed, running]), this.#options.signal);
+  }
+
+  /** Confluent's client has no events: it logs errors and retries by itself. */
+  async #runConfluent(consumer: ConfluentConsumer, listener: MemberListener): Promise<void> {
+    const { signal } = this.#options;
+    const rejected = Promise.withResolvers<never>();
+    const login = new ConfluentLogin(consumer, rejected.reject);
+    await untilAborted(Promise.race([login.connected, rejected.promise]), signal).finally(() => login.cancel());
+    if (signal.aborted) return;
+    requireFromBeginning(consumer);
+    const topic = new ConfluentTopic(consumer as unknown as TopicReader, this.#topic);
+    await consumer.subscribe({ topic: this.#topic });
+    // Its auto-commit is safe either way: it covers only resolved offsets.
+    await consumer.run(this.#runConfig(new RetentionMonitor(this.#topic, this.#queue.name, topic)));
+    listener.onJoined();
+    await topic.watch(listener, signal);
+  }
+
+  /** @param retention none for `kafkajs`, whose consumer can ask for neither a group's nor a partition's offsets */
+  #runConfig(retention?: RetentionMonitor): object {
+    return {
+      eachBatchAutoResolve: false,
+      partitionsConsumedConcurrently: this.#options.concurrency,
+      eachBatch: (batch: Batch) => this.#processBatch(batch, retention),
+    };
+  }
+
   /** Processes one partition's batch in order and commits its offsets. */
-  async #processBatch(given: Batch): Promise<void> {
+  async #processBatch(given: Batch, retention: RetentionMonitor | undefined): Promise<void> {
     const lost = this.#lost;
     const { topic, partition, messages } = given.batch;
     let received: string | undefined;
@@ -124,6 +144,7 @@ export class BatchMember implements GroupMember {
       else await given.commitOffsetsIfNecessary({ topics: [{ topic, partitions: [{ partition, offset }] }] });
     };
     for (const message of messages) {
+      await retention?.check(partition, BigInt(message.offset));
       if (this.#options.signal.aborted || lost.signal.aborted || !given.isRunning() || given.isStale()) break;
       if (!await this.#process(message, given, lost)) break;
       received = message.offset;

@@ -1,5 +1,6 @@
 import { completesWithin } from "../../util/timeout.ts";
 import { checkPrivateMembers, requireAllAcks } from "./confluent.ts";
+import { ConfluentLogin } from "./confluent_login.ts";
 import { FATAL, hasCode, WRONG_STATE } from "./errors.ts";
 import {
   createProducer,
@@ -11,7 +12,7 @@ import {
   type ProducerConnection,
 } from "./producer.ts";
 
-/** Confluent's client tries to connect for 30 seconds. Sends report the outage sooner, while it keeps trying. */
+/** Confluent's client tries to connect for 30 seconds or more. Sends report the outage sooner, while it keeps trying. */
 const CONNECT_WAIT_MS = 5000;
 
 /** Sends with a producer of Confluent's client, and replaces it when it fails. */
@@ -19,6 +20,7 @@ export class ConfluentConnection implements ProducerConnection {
   readonly #factory: KafkaProducerFactory | undefined;
   /** Undefined only if there is a factory. */
   #producer: KafkaProducer | undefined;
+  #login: ConfluentLogin | undefined;
   #connecting: Promise<void> | undefined;
 
   /** @param factory what created the producer, unless the application owns it */
@@ -30,12 +32,15 @@ export class ConfluentConnection implements ProducerConnection {
 
   async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
     const producer = this.#producer ??= createProducer(this.#factory!);
-    const connecting = this.#connecting ??= producer.connect().catch((error) => {
+    const login = this.#login ??= new ConfluentLogin(producer);
+    const connecting = this.#connecting ??= login.connected.catch((error) => {
       // The application has called connect() itself.
       if (hasCode(error, WRONG_STATE)) return;
       throw notConnected(this.#discard(producer, error));
     });
-    if (!await completesWithin(connecting, CONNECT_WAIT_MS)) throw new Error("the producer has not connected yet");
+    if (!await completesWithin(connecting, CONNECT_WAIT_MS)) {
+      throw login.rejection ?? new Error("the producer has not connected yet");
+    }
     requireAllAcks(producer);
     // librdkafka forms its own batches. One call per record gives each its result, so accepted ones are not resent.
     return await Promise.all(records.map((record) =>
@@ -47,6 +52,7 @@ export class ConfluentConnection implements ProducerConnection {
   }
 
   async close(): Promise<void> {
+    if (this.#factory) await this.#login?.cancel();
     await this.#connecting?.catch(() => {});
     if (this.#factory && this.#producer) await disconnect(this.#producer);
   }
@@ -58,7 +64,7 @@ export class ConfluentConnection implements ProducerConnection {
     }
     if (producer === this.#producer) {
       disconnect(producer).catch(() => {});
-      this.#producer = this.#connecting = undefined;
+      this.#producer = this.#login = this.#connecting = undefined;
     }
     return error;
   }

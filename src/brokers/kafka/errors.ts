@@ -19,7 +19,7 @@ const UNKNOWN_TOPIC_OR_PARTITION = 3;
 const LEADER_NOT_AVAILABLE = 5;
 const INVALID_TOPIC_EXCEPTION = 17;
 export const TOPIC_AUTHORIZATION_FAILED = 29;
-const GROUP_AUTHORIZATION_FAILED = 30;
+export const GROUP_AUTHORIZATION_FAILED = 30;
 
 // Names are those of kafkajs; Confluent's client has the same codes. Negative codes are local to librdkafka.
 const REJECTIONS: readonly Rejection[] = [

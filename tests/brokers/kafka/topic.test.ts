@@ -18,8 +18,8 @@ import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { type BrokerFixture, brokerSuite, message, send, worker } from "../suite.ts";
 import { SESSION_TIMEOUT_MS } from "./mock_cluster.ts";
 
-// The mock broker of librdkafka, since no server can be had here: it has partitions, groups and offsets, and no limits,
-// no passwords and nothing on disk.
+// The mock broker of librdkafka needs no Java. It has partitions, groups and offsets, but no limits, passwords or disk.
+// The tests on real Kafka are in tests/clusters/kafka.
 const url = brokerUrl("KAFKA_URL");
 
 function client(address = new URL(url).host, sockets = new Set<Socket>()): Kafka {

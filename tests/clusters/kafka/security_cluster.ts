@@ -97,6 +97,8 @@ export function loginAs({ id }: KafkaClient, username: User, login: Login): NonN
         "sasl.mechanisms": mechanism,
         "sasl.username": username,
         "sasl.password": password,
+        // A consumer learns why it cannot connect only when a try ends, by default after 30 seconds.
+        "socket.connection.setup.timeout.ms": 5000,
         ...ca && { "ssl.ca.pem": ca },
       };
   }

@@ -3,8 +3,9 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const LEADERS = "tests/clusters/kafka/mock/leader_change.test.ts";
 const TOPICS = "tests/clusters/kafka/mock/topic_errors.test.ts";
 const LOGIN = "tests/brokers/kafka/login.test.ts";
+const SINGLE_NODE = "tests/clusters/kafka/single_node_platformatic.slow.test.ts";
 
-/** The safeguards against the faults of `kafkajs`. */
+/** The safeguards against the faults of `kafkajs`, and the log of deleted messages. */
 export const kafkaMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/kafka/kafkajs_confirms.ts", LEADERS, [
     ["kafkajs's skipped records are resent", "!isStored(record, observation)", "false", "when a leader moves"],
@@ -23,8 +24,8 @@ export const kafkaMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/kafka/kafkajs_connection.ts", TOPICS, [
     [
       "a failing topic's producer is replaced",
-      "if (session === this.#shared) this.#replaceShared();",
-      "",
+      "hasMetadataError || errors.some(isNoReply)",
+      "errors.some(isNoReply)",
       "the other topics while one is",
     ],
     ["a failing topic stays isolated", "this.#isolatedTopics.add(topic);", "", "the other topics while one is"],
@@ -32,10 +33,14 @@ export const kafkaMutants: readonly Mutant[] = [
     ["a reused producer is kept", "producer !== previous.producer", "this.#canReplace", "cannot be replaced"],
   ]),
   ...mutantsOf("src/brokers/kafka/subscription.ts", TOPICS, [
-    ["a consumer waits for a new topic", "NEW_TOPIC_RETRIES = 4", "NEW_TOPIC_RETRIES = 0", "is being created"],
+    ["a consumer waits for a new topic", "STARTUP_RETRIES = 4", "STARTUP_RETRIES = 0", "is being created"],
   ]),
   ...mutantsOf("src/brokers/kafka/errors.ts", LOGIN, [
     ["a cut login is no wrong password", "failed: (Closed connection|", "failed: (", "its connection ends"],
     ["a silent login is no wrong password", "|Request .* timed out", "", "gets no answer"],
+  ]),
+  ...mutantsOf("src/brokers/kafka/retention.ts", SINGLE_NODE, [
+    ["messages that Kafka deleted are logged", "unread >= offset", "true", "passes a stopped consumer"],
+    ["a gap in the offsets is no deletion", " || earliest <= unread", "", "the gaps of transactions"],
   ]),
 ];

@@ -1,0 +1,4 @@
+import { platformatic } from "./clients.ts";
+import { singleNodeSuites } from "./single_node_suites.ts";
+
+singleNodeSuites(platformatic);
