@@ -7,6 +7,7 @@
  * deno task demo:services
  * bun examples/services/demo.ts
  * AMQP_URL=amqp://... deno task demo:services
+ * KAFKA_URL=kafka://host:port deno task demo:services
  * ```
  *
  * @module
@@ -26,6 +27,7 @@ import { services } from "./services.ts";
 import { placeOrder, shipOrder, shopOutbox } from "./shop.ts";
 import { transports } from "./transports.ts";
 
+const TOPICS = ["order.placed", "order.shipped"];
 const ORDERS = 12;
 const SHIPPED = [1, 5, 7, 9, 11];
 /** The order whose shipped event is published before its placed event. */
@@ -44,10 +46,9 @@ for (const [kind, { title, url, open }] of Object.entries(transports)) {
   foundBroker = true;
   const run = `owed-demo-${crypto.randomUUID().slice(0, 8)}`;
   const transport = await open(run);
+  await transport.create?.(TOPICS);
   await runScenario(title, transport.broker, (folder) => startProcesses(folder, run, kind));
-  const queues = Object.keys(services).flatMap((service) =>
-    ["order.placed", "order.shipped"].map((topic) => `${run}.${service}.${topic}`)
-  );
+  const queues = Object.keys(services).flatMap((service) => TOPICS.map((topic) => `${run}-${service}.${topic}`));
   await transport.remove(queues);
   await transport.close();
 }

@@ -6,7 +6,9 @@ import type { Broker, Subscription } from "@owed/outbox";
 export interface Transport {
   readonly broker: Broker;
   readonly subscription: Subscription;
-  /** Deletes the run's queues and its exchange or streams. */
+  /** Creates the run's topics, for a broker whose adapter does not. */
+  create?(topics: readonly string[]): Promise<void>;
+  /** Deletes the run's queues or groups, and its exchange, streams or topics. */
   remove(queues: readonly string[]): Promise<void>;
   close(): Promise<void>;
 }
@@ -91,6 +93,36 @@ export const transports: Readonly<Record<string, TransportKind>> = {
           for (const each of opened) each.disconnect();
           return Promise.resolve();
         },
+      };
+    },
+  },
+  kafka: {
+    title: "Kafka",
+    url: urlOf("KAFKA_URL", "kafka://127.0.0.1:9092"),
+    async open(run) {
+      const { Admin, Consumer, Producer } = await import("@platformatic/kafka");
+      const { kafkaBroker, kafkaSubscription } = await import("@owed/outbox/kafka");
+      const kafka = { clientId: run, bootstrapBrokers: [new URL(transports.kafka!.url).host] };
+      // A killed worker keeps its partitions until its session ends. By default, Kafka allows no shorter one.
+      const timings = { sessionTimeout: 6000, heartbeatInterval: 500 };
+      const prefix = `${run}.`;
+      const admin = new Admin(kafka);
+      const broker = kafkaBroker(() => new Producer(kafka), { prefix });
+      let topics: string[] = [];
+      return {
+        broker,
+        subscription: kafkaSubscription((groupId) => new Consumer({ ...kafka, ...timings, groupId }), { prefix }),
+        create: async (names) => {
+          topics = names.map((name) => prefix + name);
+          // -1 selects the cluster's default replication factor.
+          await admin.createTopics({ topics, partitions: 3, replicas: -1 });
+        },
+        remove: async (queues) => {
+          const existing = await admin.listGroups();
+          await admin.deleteGroups({ groups: queues.filter((queue) => existing.has(queue)) });
+          await admin.deleteTopics({ topics });
+        },
+        close: async () => void await Promise.all([broker.close(), admin.close()]),
       };
     },
   },

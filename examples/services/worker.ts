@@ -19,7 +19,7 @@ const storage = libsqlStorage(queuedClient(createClient({ url, timeout: 5000 }))
 const stop = new AbortController();
 for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => stop.abort());
 
-await runConsumer(services[name]!.consumer(`${run}.${name}`, storage), crashBeforeAck(transport.subscription), {
+await runConsumer(services[name]!.consumer(`${run}-${name}`, storage), crashBeforeAck(transport.subscription), {
   waitForDatabase: true,
   signal: stop.signal,
   concurrency: 4,

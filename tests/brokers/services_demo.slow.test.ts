@@ -10,13 +10,15 @@ const unreachable = {
   AMQP_URL: `amqp://127.0.0.1:${unusedPort}`,
   NATS_URL: `nats://127.0.0.1:${unusedPort}`,
   REDIS_URL: `redis://127.0.0.1:${unusedPort}`,
+  KAFKA_URL: `kafka://127.0.0.1:${unusedPort}`,
 };
 const real = Object.fromEntries(
   (["AMQP_URL", "NATS_URL", "REDIS_URL"] as const).map((name) => [name, brokerUrl(name)]),
 );
 
 it("the services demo survives a crash and duplicate, reordered and malformed messages on every broker", async () => {
-  await using run = startProcess(demo, { env: real });
+  // This suite's Kafka is a mock. tests/clusters/kafka runs the demo on a real one.
+  await using run = startProcess(demo, { env: { ...unreachable, ...real } });
   const { code } = await run.exited;
   const output = [...run.stdout, ...run.stderr].join("\n");
   assert.equal(code, 0, output);

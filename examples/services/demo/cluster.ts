@@ -115,7 +115,7 @@ export async function startInProcess(folder: string, run: string, subscription: 
   const running: Promise<unknown>[] = [];
   for (const [name, service] of Object.entries(services)) {
     const ready = Promise.withResolvers<void>();
-    const consumer = service.consumer(`${run}.${name}`, libsqlStorage(byService.get(name)!.client));
+    const consumer = service.consumer(`${run}-${name}`, libsqlStorage(byService.get(name)!.client));
     const options = { signal: stop.signal, concurrency: service.workers, onReady: ready.resolve };
     const ends = runConsumer(consumer, lossy, options);
     ends.catch(ready.reject);
