@@ -162,7 +162,8 @@ export class BatchMember implements GroupMember {
   async #process(message: Delivered, { heartbeat }: Batch, lost: AbortController): Promise<boolean> {
     const done = new AbortController();
     const beating = (async () => {
-      while (!done.signal.aborted && !lost.signal.aborted) {
+      // Heartbeats fail during a rebalance, but still keep the session, so that the group waits for this message.
+      while (!done.signal.aborted) {
         await heartbeat().catch((error) => lost.abort(error));
         await systemClock.sleep(HEARTBEAT_EVERY_MS, done.signal);
       }

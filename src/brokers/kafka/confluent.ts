@@ -34,11 +34,6 @@ export function requireFromBeginning(consumer: object): void {
   );
 }
 
-/** The group of a connected consumer, which the application may have named differently from its queue. */
-export function groupIdOf(consumer: object): string | undefined {
-  return settingsOf(consumer)?.["group.id"] as string | undefined;
-}
-
 /** Reports a Confluent client whose settings cannot be read. It has no public accessor for them. */
 export function checkPrivateMembers(client: object): void {
   if (!isConfluent(client)) return;

@@ -1,6 +1,5 @@
 import { systemClock } from "../../util/clock.ts";
-import { groupIdOf } from "./confluent.ts";
-import { GROUP_AUTHORIZATION_FAILED, hasCode, isUnusableTopicOrGroup, TOPIC_AUTHORIZATION_FAILED } from "./errors.ts";
+import { hasCode, isUnusableTopicOrGroup, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION } from "./errors.ts";
 import type { MemberListener } from "./member.ts";
 import type { OffsetLookup } from "./retention.ts";
 
@@ -13,6 +12,7 @@ const READ = 3;
 
 /** The methods of Confluent's consumer with which it can be asked about its topic. */
 export interface TopicReader {
+  assignment(): readonly unknown[];
   committed(
     partitions: { topic: string; partition: number }[],
     timeout: number,
@@ -25,10 +25,6 @@ interface Admin {
   fetchTopicMetadata(
     options: { topics: string[]; includeAuthorizedOperations: boolean; timeout: number },
   ): Promise<readonly { readonly authorizedOperations?: readonly number[] }[]>;
-  describeGroups(
-    groups: string[],
-    options: { timeout: number },
-  ): Promise<{ readonly groups: readonly { readonly error?: unknown }[] }>;
   fetchTopicOffsets(
     topic: string,
     options: { timeout: number },
@@ -64,7 +60,7 @@ export class ConfluentTopic implements OffsetLookup {
 
   /**
    * Reports an outage while the topic is missing, or it or the group is forbidden, which the client at most logs.
-   * Never rejects. The consumer must stay connected until this resolves, which it does after the signal aborts.
+   * Resolves after the signal aborts, and rejects if the consumer must be replaced. It must stay connected until then.
    */
   async watch({ onJoined, onOutage }: MemberListener, signal: AbortSignal): Promise<void> {
     let isReported = false;
@@ -82,7 +78,10 @@ export class ConfluentTopic implements OffsetLookup {
         if (!isUnusableTopicOrGroup(error)) continue;
         isReported = true;
         const { message, code } = error as { message: string; code: number };
-        onOutage(Object.assign(new Error(`topic "${this.#topic}": ${message}`), { code }));
+        const outage = Object.assign(new Error(`topic "${this.#topic}": ${message}`), { code });
+        // The client keeps its positions in a deleted topic, and would skip the start of a new one with that name.
+        if (hasCode(error, UNKNOWN_TOPIC_OR_PARTITION) && this.#consumer.assignment().length > 0) throw outage;
+        onOutage(outage);
       }
     }
   }
@@ -96,12 +95,9 @@ export class ConfluentTopic implements OffsetLookup {
     if (rights.length > 0 && !rights.includes(READ)) {
       throw Object.assign(new Error("this user may not read the topic"), { code: TOPIC_AUTHORIZATION_FAILED });
     }
-    const group = groupIdOf(this.#consumer);
-    if (group === undefined) return;
-    const error = await admin.describeGroups([group], { timeout: CHECK_TIMEOUT_MS })
-      .then(({ groups }) => groups[0]?.error, (error) => error);
-    if (!hasCode(error, GROUP_AUTHORIZATION_FAILED)) return;
-    throw Object.assign(new Error(`this user may not use the group "${group}"`), { code: GROUP_AUTHORIZATION_FAILED });
+    // Fails if the user has lost its right to the group, and times out if it never had one. The admin's
+    // describeGroups() is no alternative: it crashes the process for a forbidden group.
+    await this.#consumer.committed([{ topic: this.#topic, partition: 0 }], CHECK_TIMEOUT_MS);
   }
 
   /** A dependent admin owns no connection, so it needs no `disconnect()`. */

@@ -15,11 +15,12 @@ export const WRONG_STATE = -172;
 /** An idempotent producer lost its sequence and accepts no more messages. */
 export const FATAL = -150;
 
-const UNKNOWN_TOPIC_OR_PARTITION = 3;
+export const UNKNOWN_TOPIC_OR_PARTITION = 3;
 const LEADER_NOT_AVAILABLE = 5;
 const INVALID_TOPIC_EXCEPTION = 17;
+const INCONSISTENT_GROUP_PROTOCOL = 23;
 export const TOPIC_AUTHORIZATION_FAILED = 29;
-export const GROUP_AUTHORIZATION_FAILED = 30;
+const GROUP_AUTHORIZATION_FAILED = 30;
 
 // Names are those of kafkajs; Confluent's client has the same codes. Negative codes are local to librdkafka.
 const REJECTIONS: readonly Rejection[] = [
@@ -104,7 +105,7 @@ const CAUSES: CauseTable = [
   ["noReply", /authentication failed: (Connection timeout|Request .* timed out)/],
   // When connecting fails, Confluent's client replaces the code with -1, so only the text is left.
   ["credentialsRejected", /Error (58|-169) |SASLAuthentication|Error -1 authentication failure/],
-  ["misconfigured", /Error (3|29|30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
+  ["misconfigured", /Error (3|23|29|30|31|33|34|35|53) |cannot reconnect|broker is closed|compression not implemented/],
   ["readOnly", /Error (8|14|15|16|41) /],
   ["full", /Error -184 /],
   // librdkafka times a message out while it has no connection, and retries it by itself otherwise.
@@ -125,10 +126,13 @@ export function hasCode(error: unknown, code: number): boolean {
   return causesOf(error).some((cause) => cause.code === code);
 }
 
-/** Formats a consumer's error, with the fix if its topic or a compression codec is missing. */
+/** Formats a consumer's error, with the fix where one is known. */
 export function describeConsumerError(error: unknown): string {
   if (hasCode(error, UNKNOWN_TOPIC_OR_PARTITION)) {
     return `${describeClientError(error)}; create the topic, unless Kafka is creating it`;
+  }
+  if (hasCode(error, INCONSISTENT_GROUP_PROTOCOL)) {
+    return "the group's other members use another assigner, probably that of another client; stop them first";
   }
   for (const cause of causesOf(error)) {
     const codec = /(\w+) compression not implemented/.exec(String(cause.message))?.[1];

@@ -60,8 +60,9 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
       try {
         await publishNumbers(place, [0]);
         await begun.promise;
-        const headers = { padding: "x".repeat(300_000) };
-        for (const n of range(1, 30)) await untilSent(place.broker, message(n, { headers }));
+        // Together they exceed what any client reads ahead.
+        const padded = (n: number) => new TextEncoder().encode(`${n}`.padEnd(300_000));
+        for (const n of range(1, 30)) await untilSent(place.broker, message(n, { body: padded(n) }));
         await deleteBefore(kafka, place, 28);
       } finally {
         gate.resolve();
@@ -83,7 +84,7 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
       assert.deepEqual(reported(logs), []);
     });
 
-    it("is not logged for the gaps of transactions, even after a marker is deleted", async () => {
+    it("is not logged for the gaps of transactions, except for an unread marker that was deleted", async () => {
       const [kafka, logs] = [await cluster(), await recordLogs()];
       await using cleanup = new AsyncDisposableStack();
       await using place = await placeWithTopic(client, kafka, ONE_PARTITION);
@@ -92,10 +93,12 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
       await (await begin(-1, -2, -3)).abort();
       await (await begin(6)).commit();
       await consume(kafka, place, [0, 6]);
+      assert.deepEqual(reported(logs), []);
       await deleteBefore(kafka, place, 8);
       await publishNumbers(place, [8]);
       await consume(kafka, place, [8]);
-      assert.deepEqual(reported(logs), []);
+      // Once it is deleted, a marker cannot be told from a message.
+      assert.deepEqual(reported(logs), ["7 to 7"]);
     });
 
     it("is not logged for the gaps of compaction", async () => {

@@ -156,14 +156,17 @@ function consumerAclTests(client: KafkaClient, cluster: () => Promise<Kraft>): v
   } as const;
 
   for (const [fault, { has, lacks, reason }] of Object.entries(faults)) {
-    it(`names ${fault} when a consumer starts, and recovers`, async () => {
+    // Confluent's client tells only its own logger that it may not join a group.
+    const isNamed = client.id !== "confluent" || lacks !== "group";
+    it(`${isNamed ? "names" : "waits for"} ${fault} when a consumer starts, and recovers`, async () => {
       const scene = await openScene(client, await cluster());
       const { rights } = scene;
       await grant(scene.cluster, rights.write, ...has.map((name) => rights[name]));
       await using shop = await startShop(scene.broker());
       await shop.fire(OrderPlaced(1));
       await using reader = await startReader(scene.subscription());
-      await untilRefused(scene.logs, reader, reason);
+      if (isNamed) await untilRefused(scene.logs, reader, reason);
+      else await until(scene.logs, "the consumer to start", () => reader.starts > 0);
       assert.deepEqual(reader.handled, []);
 
       await grant(scene.cluster, rights[lacks]);
