@@ -14,12 +14,14 @@ import { drainBenchmarks } from "./benchmarks/drain.ts";
 import { embeddedBenchmarks } from "./benchmarks/embedded.ts";
 import { fireBenchmarks } from "./benchmarks/fire.ts";
 import { fireFromSqlBenchmarks } from "./benchmarks/fire_from_sql.ts";
+import { kafkaBenchmarks } from "./benchmarks/kafka.ts";
 import { laneBenchmarks } from "./benchmarks/lanes.ts";
 import { latencyBenchmarks } from "./benchmarks/latency.ts";
 import { memoryBenchmarks } from "./benchmarks/memory.ts";
 import { mysqlBenchmarks } from "./benchmarks/mysql.ts";
 import { publishBenchmarks } from "./benchmarks/publish.ts";
 import { sqliteDriverBenchmarks } from "./benchmarks/sqlite_drivers.ts";
+import { BenchCluster } from "./kafka/cluster.ts";
 import { BenchServer } from "./mysql/server.ts";
 
 process.exitCode = await main();
@@ -34,6 +36,7 @@ async function main(): Promise<number> {
   }
   await using resources = new Resources();
   await using mysql = new BenchServer();
+  await using kafka = new BenchCluster();
   const asked = [
     fireBenchmarks,
     fireFromSqlBenchmarks,
@@ -47,6 +50,7 @@ async function main(): Promise<number> {
     memoryBenchmarks,
     sqliteDriverBenchmarks,
     () => mysqlBenchmarks(mysql),
+    () => kafkaBenchmarks(resources, kafka),
   ];
   const all = asked.flatMap((benchmarks) => benchmarks(resources));
   const names = all.map((benchmark) => `  ${benchmark.name}`).join("\n");
@@ -61,9 +65,22 @@ async function main(): Promise<number> {
     console.error(`No benchmark name contains "${options.only.join('" or "')}"; available:\n${names}`);
     return 2;
   }
+  const narrowed = options.contestant === undefined ? chosen : withContestant(chosen, options.contestant);
+  if (narrowed.length === 0) {
+    const known = new Set(chosen.flatMap(({ contestants }) => contestants.map(({ name }) => name)));
+    console.error(`No contestant is named "${options.contestant}"; available:\n  ${[...known].join("\n  ")}`);
+    return 2;
+  }
   if (!options.json) console.log(`${runtime}, ${options.rounds} rounds, medians\n`);
-  for (const benchmark of chosen) await measure(benchmark, options);
+  for (const benchmark of narrowed) await measure(benchmark, options);
   return 0;
+}
+
+/** The benchmarks that have this contestant, each without its others. */
+function withContestant(benchmarks: readonly Benchmark[], name: string): Benchmark[] {
+  return benchmarks
+    .map((benchmark) => ({ ...benchmark, contestants: benchmark.contestants.filter((each) => each.name === name) }))
+    .filter(({ contestants }) => contestants.length > 0);
 }
 
 async function measure(benchmark: Benchmark, { n, rounds, json }: Options): Promise<void> {

@@ -1,21 +1,15 @@
 import { type Channel, connect } from "amqplib";
-import postgres, { type TransactionSql } from "postgres4";
-import { consumer, type ConsumerContext, handle, runConsumer } from "../../mod.ts";
+import postgres from "postgres4";
 import { rabbitmqSubscription } from "../../src/brokers/rabbitmq/mod.ts";
 import { completesWithin } from "../../src/util/timeout.ts";
-import { processedTableSql } from "../contestants/consume_raw.ts";
-import { checkConsumed } from "../contestants/consumer.ts";
-import { Fired, storageAt } from "../contestants/owed.ts";
+import { processedTableSql, processOnce } from "../contestants/consume_raw.ts";
+import { consumeSubscription } from "../contestants/consume_subscription.ts";
+import { checkConsumed, CONCURRENCY, TIMEOUT_MS, writeRow } from "../contestants/consumer.ts";
 import { publishBare } from "../contestants/publish_bare.ts";
 import { openRabbitmq, type RabbitmqTransport } from "../contestants/transports.ts";
 import { type Benchmark, check, type Contestant } from "../harness/benchmark.ts";
-import type { Job } from "../harness/job.ts";
 import type { Resources } from "../harness/resources.ts";
 import { createUserTables } from "../harness/tables.ts";
-
-/** Messages at once, which is the default of owed's consumer. */
-const CONCURRENCY = 10;
-const TIMEOUT_MS = 300_000;
 
 /** A queue with n messages, and the database that they are written to. */
 interface Backlog {
@@ -70,11 +64,7 @@ async function consumeBare({ n, transport, channel, databaseUrl }: Backlog): Pro
   await channel.consume(transport.queue, (message) => {
     if (message === null) return finished.reject(new Error("The queue was deleted"));
     startedAt ||= performance.now();
-    const { event_id: id, payload } = JSON.parse(message.content.toString());
-    sql.begin(async (tx) => {
-      const { count } = await tx`insert into processed values ('bench', ${id}, now()) on conflict do nothing`;
-      if (count === 1) await writeRow(tx, payload);
-    }).then(() => {
+    processOnce(sql, message.content.toString(), writeRow).then(() => {
       channel.ack(message);
       if (++acknowledged === n) finished.resolve();
     }).catch(finished.reject);
@@ -86,27 +76,5 @@ async function consumeBare({ n, transport, channel, databaseUrl }: Backlog): Pro
 }
 
 async function consumeOwed({ n, transport: { exchange }, channel, databaseUrl }: Backlog): Promise<number> {
-  const storage = storageAt(databaseUrl);
-  await using _closing = { [Symbol.asyncDispose]: () => storage.close() };
-  await storage.migrate();
-  const stop = new AbortController();
-  let startedAt = 0;
-  let handled = 0;
-  const handler = handle(Fired, async (job, ctx: ConsumerContext<TransactionSql>) => {
-    startedAt ||= performance.now();
-    await writeRow(ctx.client, job);
-    if (++handled === n) stop.abort();
-  });
-  await runConsumer(
-    consumer(exchange, { storage, handlers: { [Fired.name]: handler } }),
-    rabbitmqSubscription(channel, { exchange }),
-    { signal: AbortSignal.any([stop.signal, AbortSignal.timeout(TIMEOUT_MS)]) },
-  );
-  const seconds = (performance.now() - startedAt) / 1000;
-  await checkConsumed(databaseUrl, n, "owed.inbox");
-  return seconds;
-}
-
-async function writeRow(tx: TransactionSql, { id, note }: Job): Promise<void> {
-  await tx`insert into biz values (${id}, ${note})`;
+  return (await consumeSubscription(databaseUrl, n, exchange, rabbitmqSubscription(channel, { exchange }))).seconds;
 }

@@ -1,6 +1,6 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres4";
-import { jobOf } from "../harness/job.ts";
+import postgres, { type Sql, type TransactionSql } from "postgres4";
+import { type Job, jobOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 import { storageAt } from "./owed.ts";
 import { checkConsumed, type OpenConsumer } from "./consumer.ts";
@@ -9,6 +9,19 @@ import { checkConsumed, type OpenConsumer } from "./consumer.ts";
 export const processedTableSql = (timestampType: string): string =>
   `create table processed (
   consumer text not null, event_id text not null, processed_at ${timestampType} not null, unique (consumer, event_id))`;
+
+/** A hand-written inbox: records a message's id in `processed` and, if it is new, does the work in that transaction. */
+export async function processOnce(
+  sql: Sql,
+  body: string,
+  work: (tx: TransactionSql, job: Job) => Promise<void>,
+): Promise<void> {
+  const { event_id: id, payload } = JSON.parse(body);
+  await sql.begin(async (tx) => {
+    const { count } = await tx`insert into processed values ('bench', ${id}, now()) on conflict do nothing`;
+    if (count === 1) await work(tx, payload);
+  });
+}
 
 const INTO_INBOX = "(consumer, message_id, topic, version, received_at, available_at, completed_at, attempts, " +
   "max_attempts, status)";

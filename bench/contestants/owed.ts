@@ -15,7 +15,7 @@ import {
 import { libsqlStorage, queuedClient } from "../../src/storage/sqlite/mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { check, type Figures } from "../harness/benchmark.ts";
-import { type Job, jobOf } from "../harness/job.ts";
+import { type Job, jobOf, keyOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 
 export const Fired = event<Job>("bench.fired");
@@ -26,9 +26,10 @@ type AnyClient = any;
 /** Keyed events for ordered receivers, by number of keys. Keys are assigned round-robin. */
 const keyedBy = new Map<number, ReturnType<typeof keyedEvent>>();
 function keyedEvent(keys: number) {
-  return event<Job>("bench.fired", { key: ({ id }) => `key-${id % keys}` });
+  return event<Job>("bench.fired", { key: ({ id }) => keyOf(id, keys) });
 }
-function firedWith(keys: number | undefined): typeof Fired {
+/** The event with this many keys, or without a key. */
+export function firedWith(keys: number | undefined): typeof Fired {
   if (keys === undefined) return Fired;
   if (!keyedBy.has(keys)) keyedBy.set(keys, keyedEvent(keys));
   return keyedBy.get(keys)! as typeof Fired;

@@ -17,3 +17,8 @@ export interface Job {
 export function jobOf(id: number): Job {
   return { id, kind: "order.placed", note: "x".repeat(64) };
 }
+
+/** The ordering key of a job. Jobs take the keys in turn. */
+export function keyOf(id: number, keys: number): string {
+  return `key-${id % keys}`;
+}
