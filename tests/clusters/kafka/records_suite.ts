@@ -88,8 +88,8 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
     });
 
     // Kafka lists aborted transactions by their end, and kafkajs takes the list to be ordered by their start.
-    const leaked = client.id === "kafkajs" ? [-2, -1] : [];
-    it(`are ${leaked.length > 0 ? "delivered" : "hidden"} if their transaction aborts after a later one has`, async () => {
+    const skip = client.id === "kafkajs" && "kafkajs can deliver them";
+    it("are hidden if their transaction aborts after a later one has", { skip }, async () => {
       const kafka = await cluster();
       await using cleanup = new AsyncDisposableStack();
       await using place = await placeWithTopic(client, kafka, { partitions: 1 });
@@ -101,7 +101,7 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
       await publishNumbers(place, [1]);
       await (await begin(2)).commit();
       await using one = await worker(place, "search");
-      await expectReceived([...leaked, 0, 1, 2], one);
+      await expectReceived([0, 1, 2], one);
     });
 
     for (const codec of ["gzip", "snappy", "lz4", "zstd"]) {
