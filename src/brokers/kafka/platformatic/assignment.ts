@@ -16,7 +16,7 @@ import { PartitionQueues } from "./partition_queues.ts";
 
 /** How much of a partition one fetch returns. The client's default is 50 MB. A larger batch still arrives whole. */
 const FETCH_BYTES = 256 * 1024;
-/** The estimated size of a message without its value. */
+/** The estimated memory that a message takes besides its bytes. */
 const OVERHEAD_BYTES = 200;
 /** The timestamp that asks for a partition's oldest offset. */
 const EARLIEST = -2n;
@@ -125,7 +125,7 @@ export class Assignment {
         // A fetch that fails destroys the stream right after this event.
         stream.on("fetch", () => queueMicrotask(report));
         if (this.#signal.aborted) stream.destroy();
-        else this.#signal.addEventListener("abort", () => stream.destroy());
+        else this.#signal.addEventListener("abort", () => stream.destroy(), { once: true });
         resolve(stream);
       });
     });
@@ -151,7 +151,7 @@ export class Assignment {
     for await (const message of stream) {
       if (this.#signal.aborted) return;
       refuseDeserializers(message);
-      const bytes = (message.value?.length ?? 0) + OVERHEAD_BYTES;
+      const bytes = sizeOf(message);
       this.#bufferedBytes += bytes;
       this.#partitions.add(message.partition, async () => {
         await this.#process(message).catch((error) => this.#fail(error));
@@ -208,8 +208,16 @@ export class Assignment {
   }
 }
 
-function refuseDeserializers({ key, value, headerEntries }: Message): void {
-  if ([key, value, ...headerEntries.flat()].every((part) => part === undefined || isInstance(part, Uint8Array))) return;
+function partsOf({ key, value, headerEntries }: Message): (Uint8Array | undefined)[] {
+  return [key, value, ...headerEntries.flat()];
+}
+
+function sizeOf(message: Message): number {
+  return partsOf(message).reduce((sum, part) => sum + (part?.length ?? 0), OVERHEAD_BYTES);
+}
+
+function refuseDeserializers(message: Message): void {
+  if (partsOf(message).every((part) => part === undefined || isInstance(part, Uint8Array))) return;
   throw new UnusableConsumer("owed reads bytes, so create the consumer without deserializers");
 }
 
