@@ -39,6 +39,7 @@ const LIBRARY_TESTS: readonly string[] = [
   "core/declaration/imperative",
   "core/telemetry/opentelemetry",
   "brokers/kafka/topic",
+  "clusters/kafka/platformatic",
   "brokers/aws/topic",
 ].map(testFile);
 

@@ -88,7 +88,7 @@ epmd -address 127.0.0.1 -port $4 & names=$!
     standardPort: 4222,
     greeting: "",
   },
-  // Debian has no Kafka server, so this is librdkafka's mock broker, kept alive by a consumer.
+  // librdkafka's mock broker, kept alive by a consumer. It needs no Java; tests/clusters/kafka has real Kafka.
   KAFKA_URL: {
     name: "Kafka",
     aptPackage: "kcat",

@@ -42,7 +42,7 @@ describe("a group that moves from kafkajs to @platformatic/kafka", () => {
     await waitFor(() => watched.outages.length > 0, { what: "the refusal" });
     await publishNumbers(old, range(0, 20));
     await expectReceived(range(0, 20), before);
-    assert.equal(isReady, false);
+    assert.deepEqual([isReady, watched.outages[0]], [false, "wrong setup or permissions"]);
     await before.stop();
     await publishNumbers(old, range(20, 40));
     await using after = await joining;

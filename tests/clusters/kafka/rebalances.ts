@@ -50,6 +50,8 @@ export function rebalanceTest(
     const workers: Worker[] = [];
     const join = async () => workers.push(cleanup.use(await worker(place, "search", { receive, concurrency: 4 })));
     await join();
+    // The first member of a new cluster may have to wait for the coordinator to load.
+    const loggedAtStart = logs.everything.length;
     for (let change = 0; change < REBALANCES; change++) {
       const isGrowing = Math.floor(change / (MAX_WORKERS - 1)) % 2 === 0;
       // The oldest worker leads the group. It leaves in every other round.
@@ -69,7 +71,7 @@ export function rebalanceTest(
     for (const numbers of Map.groupBy(handled, (n) => n % KEYS).values()) {
       assert.deepEqual(numbers, numbers.toSorted((a, b) => a - b), "a key's messages were first handled out of order");
     }
-    assert.doesNotMatch(logs.everything, /could not consume|Kafka deleted/);
+    assert.doesNotMatch(logs.everything.slice(loggedAtStart), /could not consume|Kafka deleted/);
   });
 }
 
