@@ -134,6 +134,10 @@ export function describeConsumerError(error: unknown): string {
   if (hasCode(error, INCONSISTENT_GROUP_PROTOCOL)) {
     return "the group's other members use another assigner, probably that of another client; stop them first";
   }
+  // kafkajs discards the reason, which may also be an outage.
+  if (causesOf(error).some(({ name }) => name === "KafkaJSGroupCoordinatorNotFound")) {
+    return `${describeClientError(error)}; if the cluster is up, check that this user may use the group`;
+  }
   for (const cause of causesOf(error)) {
     const codec = /(\w+) compression not implemented/.exec(String(cause.message))?.[1];
     if (codec === undefined) continue;

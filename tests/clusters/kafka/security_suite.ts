@@ -156,8 +156,8 @@ function consumerAclTests(client: KafkaClient, cluster: () => Promise<Kraft>): v
   } as const;
 
   for (const [fault, { has, lacks, reason }] of Object.entries(faults)) {
-    // Confluent's client tells only its own logger that it may not join a group.
-    const isNamed = client.id !== "confluent" || lacks !== "group";
+    // Only @platformatic/kafka passes on why it cannot find a group's coordinator.
+    const isNamed = client.id === "platformatic" || lacks !== "group";
     it(`${isNamed ? "names" : "waits for"} ${fault} when a consumer starts, and recovers`, async () => {
       const scene = await openScene(client, await cluster());
       const { rights } = scene;
@@ -166,7 +166,9 @@ function consumerAclTests(client: KafkaClient, cluster: () => Promise<Kraft>): v
       await shop.fire(OrderPlaced(1));
       await using reader = await startReader(scene.subscription());
       if (isNamed) await untilRefused(scene.logs, reader, reason);
-      else await until(scene.logs, "the consumer to start", () => reader.starts > 0);
+      else if (client.id === "kafkajs") {
+        await until(scene.logs, "the advice", () => /may use the group/.test(scene.logs.everything));
+      } else await until(scene.logs, "the consumer to start", () => reader.starts > 0);
       assert.deepEqual(reader.handled, []);
 
       await grant(scene.cluster, rights[lacks]);
