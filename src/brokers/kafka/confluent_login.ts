@@ -1,24 +1,23 @@
 /**
- * Since version 1.11, `connect()` of Confluent's client takes a rejected login or certificate for an outage: it
- * retries for minutes, and then reports a transport failure. Only the internal client of each try emits the cause.
+ * Since version 1.11, `connect()` of Confluent's client takes a rejected login or certificate for an outage: it retries
+ * for minutes, and then reports a transport failure. The client tells only its logger the cause, so this file listens
+ * to the errors that `logger()` is given while the client connects.
  * @module
  */
-import { systemClock } from "../../util/clock.ts";
 import { withFailureCause } from "../../util/failure_policy.ts";
 
-const WATCH_EVERY_MS = 250;
+/** Begins what a consumer logs, at any log level, when one try has failed. Other lines come from librdkafka. */
+const FAILED_TRY = "Error: ";
+
+interface Logger {
+  error(message: unknown, ...rest: unknown[]): void;
+}
 
 interface Client {
   connect(): Promise<void>;
   disconnect?(): Promise<void>;
+  logger?(): Logger;
   clusterId?: unknown;
-  _getInternalClient?(): InternalClient | null;
-}
-
-interface InternalClient {
-  on?(event: "event.error", listener: (error: Error) => void): unknown;
-  isConnected?(): boolean;
-  poll?(): unknown;
 }
 
 /** One call of a producer's or consumer's `connect()`. */
@@ -26,17 +25,23 @@ export class ConfluentLogin {
   /** Settles like `connect()`, but names a rejected login or certificate. */
   readonly connected: Promise<void>;
   readonly #client: Client;
-  readonly #settled = new AbortController();
   #rejection: Error | undefined;
+  #isConnecting = true;
 
-  /** @param onRejected called when the login or certificate is rejected, while the client keeps trying */
+  /** @param onRejected called when a try has failed for the login or certificate, although the client tries again */
   constructor(client: Client, onRejected?: (error: Error) => void) {
     this.#client = client;
-    this.connected = client.connect()
-      .catch((error) => Promise.reject(this.#rejection ?? error))
-      .finally(() => this.#settled.abort());
-    // Without the internal client's events, the failure of connect() is still reported.
-    this.#watch(onRejected).catch(() => {});
+    // The client chooses its logger at the start of connect().
+    const connecting = client.connect();
+    const stopListening = listenToErrors(client.logger?.(), (message) => {
+      const rejection = rejectionIn(message);
+      this.#rejection ??= rejection;
+      if (rejection && message.startsWith(FAILED_TRY)) onRejected?.(rejection);
+    });
+    this.connected = connecting.catch((error) => Promise.reject(this.#rejection ?? error)).finally(() => {
+      this.#isConnecting = false;
+      stopListening();
+    });
   }
 
   /** Set once the login or certificate has been rejected. */
@@ -47,37 +52,55 @@ export class ConfluentLogin {
   /** Resolves once the client is no longer connecting. Ends its retries, if it makes any. */
   async cancel(): Promise<void> {
     // Both the retries and `clusterId` came with 1.11. An older client cannot be disconnected while it connects.
-    if (!this.#settled.signal.aborted && this.#client.clusterId) await this.#client.disconnect?.().catch(() => {});
+    if (this.#isConnecting && this.#client.clusterId) await this.#client.disconnect?.().catch(() => {});
     await this.connected.catch(() => {});
-  }
-
-  async #watch(onRejected: ((error: Error) => void) | undefined): Promise<void> {
-    const { signal } = this.#settled;
-    const onError = ({ message }: Error): void => {
-      const error = rejectionIn(message);
-      if (!error || signal.aborted) return;
-      this.#rejection = error;
-      onRejected?.(error);
-    };
-    let watched: InternalClient | null | undefined;
-    while (!signal.aborted) {
-      const internal = this.#client._getInternalClient?.();
-      if (internal !== watched) internal?.on?.("event.error", onError);
-      watched = internal;
-      // A producer emits only when it is polled. A consumer emits at the end of each try.
-      if (internal?.isConnected?.()) internal.poll?.();
-      await systemClock.sleep(WATCH_EVERY_MS, signal);
-    }
   }
 }
 
-/** Goes by the text, because the code of these events is always -1. */
 function rejectionIn(message: string): Error | undefined {
-  if (/authentication failure/i.test(message)) {
+  if (/authentication (failure|error)/i.test(message)) {
     const error = new Error("authentication failure; check the client's SASL mechanism, user name and password");
     return withFailureCause(error, "credentialsRejected");
   }
-  if (!/ssl error/i.test(message)) return undefined;
+  if (!/ssl error|certificate verify failed/i.test(message)) return undefined;
   const error = new Error("TLS error; check that the client trusts the cluster's certificate");
   return withFailureCause(error, "unreachable");
+}
+
+/** The listeners of one logger, which the application may have given to several clients. */
+interface Tap {
+  readonly listeners: Set<(message: string) => void>;
+  restore(): void;
+}
+
+const taps = new WeakMap<Logger, Tap>();
+
+/** Calls `listener` with each error that is logged, until the result is called. The logger is then as it was. */
+function listenToErrors(logger: Logger | undefined, listener: (message: string) => void): () => void {
+  if (typeof logger?.error !== "function") return () => {};
+  const tap = taps.get(logger) ?? createTap(logger);
+  taps.set(logger, tap);
+  tap.listeners.add(listener);
+  return () => {
+    tap.listeners.delete(listener);
+    if (tap.listeners.size > 0) return;
+    taps.delete(logger);
+    tap.restore();
+  };
+}
+
+function createTap(logger: Logger): Tap {
+  const listeners: Tap["listeners"] = new Set();
+  const own = Object.getOwnPropertyDescriptor(logger, "error");
+  const original = logger.error;
+  function error(this: Logger, message: unknown, ...rest: unknown[]): void {
+    if (typeof message === "string") listeners.forEach((listener) => listener(message));
+    return original.call(this, message, ...rest);
+  }
+  // Unlike an assignment, these do not throw for a frozen logger.
+  Reflect.defineProperty(logger, "error", { value: error, configurable: true, writable: true });
+  return {
+    listeners,
+    restore: () => void (own ? Reflect.defineProperty(logger, "error", own) : Reflect.deleteProperty(logger, "error")),
+  };
 }

@@ -6,6 +6,8 @@ import type { OffsetLookup } from "./retention.ts";
 const CHECK_EVERY_MS = 5000;
 /** A request occupies one of Node's four worker threads until it ends, so a check gives up early during an outage. */
 const CHECK_TIMEOUT_MS = 1000;
+/** So many unanswered checks take over a minute. A rebalance leaves them unanswered too, but for a shorter time. */
+const OUTAGE_AFTER_CHECKS = 12;
 const LOOKUP_TIMEOUT_MS = 5000;
 /** Kafka's code for the ACL operation. */
 const READ = 3;
@@ -59,11 +61,13 @@ export class ConfluentTopic implements OffsetLookup {
   }
 
   /**
-   * Reports an outage while the topic is missing, or it or the group is forbidden, which the client at most logs.
-   * Resolves after the signal aborts, and rejects if the consumer must be replaced. It must stay connected until then.
+   * Reports an outage while the topic is missing or forbidden, or the group is forbidden or out of reach. The client at
+   * most logs those. Resolves after the signal aborts, and rejects if the consumer must be replaced. The consumer must
+   * stay connected until then.
    */
   async watch({ onJoined, onOutage }: MemberListener, signal: AbortSignal): Promise<void> {
     let isReported = false;
+    let unanswered = 0;
     while (true) {
       // Waiting first gives Kafka the time to create a new topic.
       await systemClock.sleep(CHECK_EVERY_MS, signal);
@@ -74,10 +78,13 @@ export class ConfluentTopic implements OffsetLookup {
         await check;
         if (isReported && !signal.aborted) onJoined();
         isReported = false;
+        unanswered = 0;
       } catch (error) {
-        if (!isUnusableTopicOrGroup(error)) continue;
+        const { message, code } = error as { message: string; code?: unknown };
+        // A stand-in for the client may lack the methods that the check calls.
+        if (typeof code !== "number") continue;
+        if (!isUnusableTopicOrGroup(error) && ++unanswered < OUTAGE_AFTER_CHECKS) continue;
         isReported = true;
-        const { message, code } = error as { message: string; code: number };
         const outage = Object.assign(new Error(`topic "${this.#topic}": ${message}`), { code });
         // The client keeps its positions in a deleted topic, and would skip the start of a new one with that name.
         if (hasCode(error, UNKNOWN_TOPIC_OR_PARTITION) && this.#consumer.assignment().length > 0) throw outage;
@@ -89,7 +96,11 @@ export class ConfluentTopic implements OffsetLookup {
   async #requireAccess(): Promise<void> {
     const admin = await this.#connectedAdmin();
     const request = { topics: [this.#topic], includeAuthorizedOperations: true, timeout: CHECK_TIMEOUT_MS };
-    const [topic] = await admin.fetchTopicMetadata(request);
+    const [topic] = await admin.fetchTopicMetadata(request).catch((error) => {
+      if (isUnusableTopicOrGroup(error)) throw error;
+      // On a healthy cluster, this request can time out behind a fetch. The group has a connection of its own.
+      return [];
+    });
     // The list is empty if the cluster does not report rights.
     const rights = topic?.authorizedOperations ?? [];
     if (rights.length > 0 && !rights.includes(READ)) {

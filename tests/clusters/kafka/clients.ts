@@ -79,9 +79,20 @@ export const confluent: KafkaClient = {
   },
 };
 
+const ignore = () => {};
+/** Shared like an application's. A producer tells it why a login failed, unless its log level is NOTHING. */
+const logger = {
+  info: ignore,
+  warn: ignore,
+  error: ignore,
+  debug: ignore,
+  setLogLevel: ignore,
+  namespace: () => logger,
+};
+
 function confluentKafka(brokers: string[]) {
   const { KafkaJS } = createRequire(import.meta.url)(confluentClientPath());
-  return new KafkaJS.Kafka({ kafkaJS: { brokers, logLevel: KafkaJS.logLevel.NOTHING } });
+  return new KafkaJS.Kafka({ kafkaJS: { brokers, logger } });
 }
 
 export interface Place extends BrokerFixture {
