@@ -72,8 +72,8 @@ export class Application implements AsyncDisposable {
     );
     writeFileSync(path, edit(withAddresses(readFileSync(path, "utf8"), hosts)));
     const args = [role, path, this.database.url, this.database.schema];
-    // Under NODE_ENV=test, owed prints nothing by default.
-    const env = { OWED_LOG: "warning" };
+    // Under NODE_ENV=test, owed prints nothing by default, and kafkajs retries differently.
+    const env = { NODE_ENV: "production", OWED_LOG: "warning" };
     const worker = this.#cleanup.use(startProcess(new URL("worker.ts", import.meta.url), { args, env }));
     this.#workers.set(role, worker);
     return worker;

@@ -32,6 +32,8 @@ export interface Scenario {
 export const SCENARIO_LIMIT = { timeout: 15 * 60_000 };
 /** The causes that are true of a cluster without a majority. Which one a client meets depends on its node. */
 const NO_MAJORITY = "(no connection|no reply|connection lost|read-only or offline)";
+/** A Kafka node that outlives the others still answers, and refuses its own partitions' writes. `check` is not told. */
+const REFUSED_TOPIC = /topic .* is unavailable .*(too few replicas are in sync|a partition is offline)/;
 
 const killLeader: Scenario = {
   title: "works on while the leader is dead",
@@ -86,12 +88,13 @@ const restartInTurn: Scenario = {
   },
 };
 
+export const MAJORITY_SCENARIOS: readonly Scenario[] = [loseMajorityWithLeader, loseFollowers];
+
 export const SCENARIOS: readonly Scenario[] = [
   killLeader,
   freezeLeader,
   freezeFirstListed,
-  loseMajorityWithLeader,
-  loseFollowers,
+  ...MAJORITY_SCENARIOS,
   restartInTurn,
 ];
 
@@ -166,9 +169,16 @@ async function restartOnceReported({ running, late, listed }: Scene, lost: reado
 /** Waits until both the publisher's log and `check` name a cause. */
 export async function untilOutageIsReported(application: Application): Promise<void> {
   const logged = new RegExp(`destination of receiver .* is unavailable .*: ${NO_MAJORITY}`);
-  await application.until("the log to name the cause", () => logged.test(application.logOf("publisher")));
+  const isRefused = () => REFUSED_TOPIC.test(application.logOf("publisher"));
+  await application.until(
+    "the log to name the cause",
+    () => isRefused() || logged.test(application.logOf("publisher")),
+  );
   const finding = new RegExp(`W008 .*destination of receiver.*: ${NO_MAJORITY}`);
-  await application.until("check to name the cause", async () => finding.test(await application.findings()));
+  await application.until(
+    "check to name the cause",
+    async () => isRefused() || finding.test(await application.findings()),
+  );
 }
 
 async function followersOf({ cluster, leader }: Scene): Promise<Host[]> {
