@@ -44,7 +44,7 @@ export interface KafkaSubscriptionOptions {
  * ```
  */
 export function kafkaSubscription(
-  open: (groupId: string) => PlatformaticConsumer,
+  open: (groupId: string) => PlatformaticConsumer | KafkaConsumer | ConfluentConsumer,
   options?: KafkaSubscriptionOptions,
 ): Subscription;
 /**

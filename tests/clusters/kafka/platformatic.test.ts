@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { compatibilityPartitioner, Producer, stringDeserializers, stringSerializers } from "@platformatic/kafka";
+import {
+  compatibilityPartitioner,
+  consumerReceivesChannel,
+  Producer,
+  stringDeserializers,
+  stringSerializers,
+} from "@platformatic/kafka";
 import { kafkaBroker } from "../../../src/brokers/kafka/mod.ts";
-import { message, send, worker } from "../../brokers/suite.ts";
+import { message, send, untilSent, worker } from "../../brokers/suite.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { kafkaBrokerSuite } from "./broker_suite.ts";
 import { platformatic } from "./clients.ts";
@@ -82,6 +88,29 @@ describe("a broker on @platformatic/kafka", () => {
 });
 
 describe("a worker on @platformatic/kafka", () => {
+  it("stops fetching behind a blocked handler, although the idle nodes keep answering", async () => {
+    const kafka = await cluster();
+    await using place = await placeWithTopic(platformatic, kafka, { partitions: 3 });
+    const headers = { padding: "x".repeat(200_000) };
+    for (const n of range(0, 20)) await untilSent(place.broker, message(n, { key: "same", headers }));
+    let fetched = 0;
+    const onMessage = () => void fetched++;
+    const subscriber = { start: onMessage, end() {}, asyncStart() {}, asyncEnd() {}, error() {} };
+    consumerReceivesChannel.subscribe(subscriber);
+    using _subscribed = { [Symbol.dispose]: () => void consumerReceivesChannel.unsubscribe(subscriber) };
+    let fetchedWhileBlocked: number | undefined;
+    await using one = await worker(place, "search", {
+      async receive() {
+        if (fetchedWhileBlocked !== undefined) return;
+        // An idle node answers twice a second.
+        await takeTime(3000);
+        fetchedWhileBlocked = fetched;
+      },
+    });
+    await expectReceived(range(0, 20), one);
+    assert.ok(fetchedWhileBlocked! > 0 && fetchedWhileBlocked! <= 4, `${fetchedWhileBlocked} were fetched`);
+  });
+
   it("finishes and commits its running message when it stops", async () => {
     await using place = await placeWithTopic(platformatic, await cluster(), { partitions: 1 });
     await publishNumbers(place, range(0, 3));

@@ -23,6 +23,7 @@ export const platformaticMutants: readonly Mutant[] = [
     ["Platformatic's new group starts at the oldest message", 'fallbackMode: "earliest",', "", "before it is recorded"],
     ["Platformatic commits nothing by itself", "autocommit: false,", "", "before it is recorded"],
     ["Platformatic commits only recorded messages", "if (isRecorded) ", "", "before it is recorded"],
+    ["Platformatic's reading ahead is limited", "stream.pause();", ";", "stops fetching"],
     ["Platformatic's deserializers are refused", "refuseDeserializers(message);", "", "have deserializers"],
   ]),
 ];

@@ -30,7 +30,7 @@ const STREAM_OPTIONS = {
   fallbackMode: "earliest",
   autocommit: false,
   maxBytesPerPartition: FETCH_BYTES,
-  // The stream counts its buffer in messages, whatever their size, so owed does the reading ahead.
+  // The stream counts its buffer in messages, whatever their size, so owed limits the reading ahead.
   highWaterMark: 1,
   // Java's default, in milliseconds. An idle consumer is ready only after its first fetch.
   maxWaitTime: 500,
@@ -67,8 +67,6 @@ export class Assignment {
   readonly #uncommitted = new Map<number, Message>();
   #committing: Promise<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
-  #bufferedBytes = 0;
-  #onProcessed: (() => void) | undefined;
 
   constructor(consumer: Consumer, queue: Queue, options: ConsumeOptions, listener: AssignmentListener) {
     const topic = options.prefix + queue.topic;
@@ -134,31 +132,44 @@ export class Assignment {
   async #readUntilEnded(stream: MessageStream): Promise<void> {
     const onRebalance = (): void => {
       this.#ended.abort();
-      // The client rejoins right after this event. Kafka still accepts a commit that comes before that request.
+      // In the new group protocol, the member still has its partitions now. In the classic one, this commits nothing.
       void this.#startCommit();
     };
     for (const event of REBALANCE_EVENTS) this.#consumer.on(event, onRebalance);
-    const timer = setInterval(() => void this.#startCommit(), COMMIT_EVERY_MS);
+    const assigned = assignedPartitions(this.#consumer).join();
+    const timer = setInterval(() => {
+      void this.#startCommit();
+      // The new protocol adds partitions without an event, and the stream stops in silence if it cannot get their offsets.
+      if (assignedPartitions(this.#consumer).join() !== assigned) this.#ended.abort();
+    }, COMMIT_EVERY_MS);
     await untilAborted(this.#read(stream).catch((error) => this.#fail(error)), this.#signal);
     this.#ended.abort();
     clearInterval(timer);
     for (const event of REBALANCE_EVENTS) this.#consumer.off(event, onRebalance);
   }
 
-  /** Reads far enough ahead to find work for each slot, since the stream has one partition's fetch after another's. */
+  /**
+   * Queues every fetched message, and pauses the fetching while there is enough work for each slot. It is not enough to
+   * stop reading: each empty reply of an idle node would make the stream fetch more from the others.
+   */
   async #read(stream: MessageStream): Promise<void> {
     const maxBufferedBytes = this.#options.concurrency * FETCH_BYTES;
+    let bufferedBytes = 0;
+    const countBytes = (change: number): void => {
+      const wasFull = bufferedBytes > maxBufferedBytes;
+      bufferedBytes += change;
+      if (bufferedBytes > maxBufferedBytes) stream.pause();
+      else if (wasFull && !stream.destroyed) stream.resume();
+    };
     for await (const message of stream) {
       if (this.#signal.aborted) return;
       refuseDeserializers(message);
       const bytes = sizeOf(message);
-      this.#bufferedBytes += bytes;
+      countBytes(bytes);
       this.#partitions.add(message.partition, async () => {
         await this.#process(message).catch((error) => this.#fail(error));
-        this.#bufferedBytes -= bytes;
-        this.#onProcessed?.();
+        countBytes(-bytes);
       });
-      while (this.#bufferedBytes > maxBufferedBytes) await new Promise<void>((resume) => this.#onProcessed = resume);
     }
   }
 

@@ -36,10 +36,13 @@ export interface Consumer extends Omit<PlatformaticConsumer, "consume"> {
 /** By topic and partition. */
 type Offsets = ReadonlyMap<string, readonly bigint[]>;
 
-/** The messages of all assigned partitions. It fetches only while it is being read. */
+/** The messages of all assigned partitions. */
 export interface MessageStream extends AsyncIterable<Message> {
   readonly destroyed: boolean;
   destroy(): unknown;
+  /** Stops fetching. What has been fetched can still be read. */
+  pause(): unknown;
+  resume(): unknown;
   on(event: "error" | "offsets" | "fetch", listener: (error?: unknown) => void): unknown;
 }
 

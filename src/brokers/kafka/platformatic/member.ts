@@ -1,6 +1,6 @@
 import type { Queue } from "../../../messaging/subscription.ts";
 import { systemClock } from "../../../util/clock.ts";
-import { untilAborted } from "../../../util/timeout.ts";
+import { completesWithin, untilAborted } from "../../../util/timeout.ts";
 import { type ConsumeOptions, type GroupMember, type MemberListener, UnusableConsumer } from "../member.ts";
 import { Assignment } from "./assignment.ts";
 import type { Consumer, PlatformaticConsumer } from "./consumer.ts";
@@ -8,6 +8,8 @@ import { rootError } from "./errors.ts";
 import { requireReply, Silence } from "./silence.ts";
 
 const RETRY_MS = 1000;
+/** The longest wait to leave the group. A member that has not left keeps its partitions until its session ends. */
+const LEAVE_MS = 5000;
 const METADATA_EVERY_MS = 5000;
 
 /**
@@ -52,8 +54,9 @@ export class PlatformaticMember implements GroupMember {
       throw rootError(error);
     } finally {
       this.#crashed.abort();
-      // If Kafka refuses the request to leave, the client keeps its connections.
-      await consumer.close(true).catch(() => consumer.connections.close());
+      // The client keeps its connections if Kafka refuses the request to leave, or while it does not answer.
+      const isClosed = await completesWithin(consumer.close(true), LEAVE_MS).catch(() => false);
+      if (!isClosed) await consumer.connections.close();
     }
   }
 
