@@ -52,7 +52,7 @@ export function kafkaBenchmarks(resources: Resources, cluster: BenchCluster): Be
   }, {
     name: "memory/kafka",
     description: "peak RSS of a process that consumes n messages of 4 KB, and ten times as many; megabytes",
-    n: 2_500,
+    n: 10_000,
     contestants: [inChild("owed, n", 1), inChild("owed, 10n", 10)],
     targets: [{ contestant: "owed, 10n", figure: "peak MB", of: "ratio", below: 1.25 }],
   }];
