@@ -6,8 +6,8 @@ import type { OffsetLookup } from "./retention.ts";
 const CHECK_EVERY_MS = 5000;
 /** A request occupies one of Node's four worker threads until it ends, so a check gives up early during an outage. */
 const CHECK_TIMEOUT_MS = 1000;
-/** So many unanswered checks take over a minute. A rebalance leaves them unanswered too, but for a shorter time. */
-const OUTAGE_AFTER_CHECKS = 12;
+/** A rebalance leaves checks unanswered too, by default for up to 45 seconds while it waits for a dead member. */
+const OUTAGE_AFTER_MS = 60_000;
 const LOOKUP_TIMEOUT_MS = 5000;
 /** Kafka's code for the ACL operation. */
 const READ = 3;
@@ -40,7 +40,7 @@ let latestCheck: Promise<unknown> = Promise.resolve();
 export class ConfluentTopic implements OffsetLookup {
   readonly #consumer: TopicReader;
   readonly #topic: string;
-  #admin: Promise<Admin> | undefined;
+  #admin: Admin | undefined;
 
   constructor(consumer: TopicReader, topic: string) {
     this.#consumer = consumer;
@@ -67,7 +67,7 @@ export class ConfluentTopic implements OffsetLookup {
    */
   async watch({ onJoined, onOutage }: MemberListener, signal: AbortSignal): Promise<void> {
     let isReported = false;
-    let unanswered = 0;
+    let failingSince: number | undefined;
     while (true) {
       // Waiting first gives Kafka the time to create a new topic.
       await systemClock.sleep(CHECK_EVERY_MS, signal);
@@ -78,12 +78,13 @@ export class ConfluentTopic implements OffsetLookup {
         await check;
         if (isReported && !signal.aborted) onJoined();
         isReported = false;
-        unanswered = 0;
+        failingSince = undefined;
       } catch (error) {
         const { message, code } = error as { message: string; code?: unknown };
         // A stand-in for the client may lack the methods that the check calls.
         if (typeof code !== "number") continue;
-        if (!isUnusableTopicOrGroup(error) && ++unanswered < OUTAGE_AFTER_CHECKS) continue;
+        failingSince ??= performance.now();
+        if (!isUnusableTopicOrGroup(error) && performance.now() - failingSince < OUTAGE_AFTER_MS) continue;
         isReported = true;
         const outage = Object.assign(new Error(`topic "${this.#topic}": ${message}`), { code });
         // The client keeps its positions in a deleted topic, and would skip the start of a new one with that name.
@@ -112,11 +113,10 @@ export class ConfluentTopic implements OffsetLookup {
   }
 
   /** A dependent admin owns no connection, so it needs no `disconnect()`. */
-  #connectedAdmin(): Promise<Admin> {
-    return this.#admin ??= (async () => {
-      const admin = this.#consumer.dependentAdmin();
-      await admin.connect();
-      return admin;
-    })();
+  async #connectedAdmin(): Promise<Admin> {
+    if (this.#admin) return this.#admin;
+    const admin = this.#consumer.dependentAdmin();
+    await admin.connect();
+    return this.#admin = admin;
   }
 }

@@ -92,6 +92,8 @@ export class KafkaJsConnection implements ProducerConnection {
       return errors;
     } catch (error) {
       session.connecting = undefined;
+      // With SASL, a frozen first host fails connect() itself.
+      if (isNoReply(error) && session === this.#shared && !this.#isClosed) this.#replaceShared();
       throw notConnected(error);
     } finally {
       session.activeSends--;

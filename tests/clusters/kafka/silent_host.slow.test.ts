@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Consumer, Producer } from "@platformatic/kafka";
 import { Kafka, logLevel } from "kafkajs";
+import { BrokerUnavailable } from "../../../mod.ts";
 import { kafkaBroker, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
-import { message, untilSent, worker } from "../../brokers/suite.ts";
+import { message, send, untilSent, worker } from "../../brokers/suite.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -78,3 +79,14 @@ for (const [client, when] of CASES) {
     assert.match(logs.everything, /could not consume .*: no reply/);
   });
 }
+
+it("a producer of kafkajs is replaced if its first host is silent during the login", async () => {
+  await using proxy = await tcpProxy(`tcp://${(await cluster()).brokers[0]}`);
+  proxy.stall();
+  const hosts = rotating(new URL(proxy.url).host);
+  const sasl = { mechanism: "plain", username: "writer", password: "unused" } as const;
+  const options = { sasl, retry: { retries: 0 }, logLevel: logLevel.NOTHING };
+  await using broker = kafkaBroker(() => new Kafka({ ...options, brokers: hosts() }).producer());
+  await assert.rejects(send(broker, message(0)), BrokerUnavailable);
+  assert.equal(hosts.calls, 2);
+});

@@ -50,7 +50,8 @@ function leavesOf(error: unknown): NestedError[] {
 }
 
 function copyOf({ message, code, apiCode, apiId }: NestedError): Error {
-  const copy = new Error(message);
+  // The text is quoted within a sentence.
+  const copy = new Error(message?.replace(/\.$/, ""));
   if (apiCode !== undefined) return Object.assign(copy, { code: apiCode, type: apiId });
   // The client replaces this code with a text of its own.
   if (copy.message.startsWith("Unknown topic ")) return Object.assign(copy, { code: UNKNOWN_TOPIC_OR_PARTITION });
