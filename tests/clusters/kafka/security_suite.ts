@@ -31,7 +31,7 @@ const WRONG_PASSWORD = `wrong-${SECRET}`;
 /** The clients have different words for Kafka's two errors. */
 const TOPIC_REFUSED = /topic.authorization.failed|not authorized to access topic|may not read the topic/i;
 const GROUP_REFUSED = /group.authorization.failed|not authorized to access group|may not use the group/i;
-const UNTRUSTED = /self.signed|certificate verify|unknown ?issuer|trusts the cluster's certificate/i;
+const UNTRUSTED = /self.signed|certificate verify|unable to verify|unknown ?issuer|trusts the cluster's certificate/i;
 
 export function securitySuite(client: KafkaClient): void {
   describe(`${client.name} with SCRAM over TLS`, () => {
