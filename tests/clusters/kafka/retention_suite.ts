@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { roundRobinAssigner } from "@platformatic/kafka";
 import { message, untilSent, worker } from "../../brokers/suite.ts";
 import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -24,6 +25,10 @@ async function deleteBefore(kafka: Kraft, { topic }: Place, offset: number): Pro
 function reported(logs: Logs): string[] {
   return logs.lines("error").flatMap((line) => /deleted offsets (\d+ to \d+) of partition 0/.exec(line)?.[1] ?? []);
 }
+
+/** The default assigner of @platformatic/kafka takes the members in Kafka's order, which is random. */
+const assignInOrderOfId: typeof roundRobinAssigner = (current, members, topics, metadata) =>
+  roundRobinAssigner(current, new Map([...members].toSorted(([a], [b]) => a.localeCompare(b))), topics, metadata);
 
 /** Runs a worker until it has received and committed these numbers. */
 async function consume(kafka: Kraft, place: Place, numbers: readonly number[]): Promise<void> {
@@ -122,8 +127,9 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
 
     it("is not logged for what another member read meanwhile", async () => {
       const [kafka, logs] = [await cluster(), await recordLogs()];
-      // Kafka's and the clients' assigners give the only partition to the member whose id comes first.
-      const named = (name: string) => ({ [client.id === "confluent" ? "client.id" : "clientId"]: name });
+      // The only partition goes to the member whose id comes first.
+      const named = (name: string) =>
+        client.id === "confluent" ? { "client.id": name } : { clientId: name, partitionAssigner: assignInOrderOfId };
       await using place = await placeWithTopic(client, kafka, ONE_PARTITION, { consumer: named("b") });
       await using one = await worker(place, "search");
       await publishNumbers(place, [0]);
