@@ -81,7 +81,8 @@ export function kafkaBroker(
 /**
  * Publishes in the same way with `kafkajs` or `@confluentinc/kafka-javascript`, on producers that the broker creates
  * and closes. Prefer this form to the next, because a producer can become unusable: Confluent's after a failed
- * `connect()`, and that of `kafkajs` when one of its topics is deleted or forbidden.
+ * `connect()`, and that of `kafkajs` when one of its topics is deleted or forbidden, or its first host is frozen. For
+ * that last case, list another host first each time, as the guide to brokers does.
  *
  * @throws {TypeError | RangeError} for an invalid option, or if `create` returns no producer
  *

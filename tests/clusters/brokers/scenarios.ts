@@ -7,6 +7,7 @@ import type { Cluster, ClusterKind, Host } from "./cluster.ts";
 
 /** A cluster with two applications. */
 export interface Scene {
+  readonly kind: ClusterKind;
   readonly cluster: Cluster;
   /** Is at work when the fault begins. */
   readonly running: Application;
@@ -60,7 +61,7 @@ const loseMajorityWithLeader: Scenario = {
   async play(scene) {
     const lost = [scene.leader, (await followersOf(scene))[0]!];
     await scene.crash("kill", ...lost);
-    const logged = new RegExp(`could not consume from .*: ${NO_MAJORITY}`);
+    const logged = scene.kind.clientOutageLog ?? new RegExp(`could not consume from .*: ${NO_MAJORITY}`);
     await scene.running.until("the consumer to name the cause", () => logged.test(scene.running.logOf("consumer")));
     await restartOnceReported(scene, lost);
   },
@@ -131,7 +132,7 @@ export async function runScenario(
     if (!kind.losesUnreplicated || !hosts.includes(leader)) return;
     for (let n = 1; n <= running.fired + 1; n++) if (!published.has(n)) unreplicated.add(n);
   }
-  await play({ cluster, running, late, leader, listed, crash });
+  await play({ kind, cluster, running, late, leader, listed, crash });
 
   await cluster.untilHealthy(running.topic);
   await Promise.all([running.untilProgress(), late.untilProgress()]);

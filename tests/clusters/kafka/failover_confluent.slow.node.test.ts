@@ -1,7 +1,13 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { worker } from "../../brokers/suite.ts";
 import { confluentClientPath } from "../../support/confluent.ts";
 import { readText } from "../../support/source_files.ts";
-import { clusterSuite } from "../brokers/scenarios.ts";
+import { waitFor } from "../../support/wait_for.ts";
+import { clusterSuite, SCENARIO_LIMIT } from "../brokers/scenarios.ts";
+import { confluent } from "./clients.ts";
 import { startKraft } from "./kraft.ts";
+import { expectReceived, placeWithTopic, publishNumbers, withOutages } from "./workload.ts";
 
 const HEADING = "Kafka with Confluent's client";
 
@@ -12,4 +18,25 @@ function example(): string {
   return code.replace("@confluentinc/kafka-javascript", `${confluentClientPath()}/lib/index.js`);
 }
 
-clusterSuite({ name: HEADING, start: startKraft, example });
+clusterSuite({ name: HEADING, start: startKraft, example, clientOutageLog: /Connection refused/ });
+
+it(
+  "a consumer of Confluent's client reports that its group is out of reach, and recovers",
+  SCENARIO_LIMIT,
+  async () => {
+    await using kafka = await startKraft({ size: 1 });
+    await using place = await placeWithTopic(confluent, kafka);
+    const watched = withOutages(place);
+    await using one = await worker(watched, "search");
+    await publishNumbers(place, [0]);
+    await expectReceived([0], one);
+    const [server] = kafka.hosts[0]!.servers;
+    await server!.kill();
+    await waitFor(() => watched.outages.length > 0, { what: "the outage", extraMs: 60_000 });
+    assert.match(watched.outages[0]!, /no reply|no connection/);
+    server!.start();
+    await waitFor(() => watched.outages.at(-1) === null, { what: "the end of the outage" });
+    await publishNumbers(place, [1]);
+    await expectReceived([0, 1], one);
+  },
+);

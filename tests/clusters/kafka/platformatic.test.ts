@@ -13,35 +13,31 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { kafkaBrokerSuite } from "./broker_suite.ts";
 import { platformatic } from "./clients.ts";
 import { sharedKraft } from "./kraft.ts";
-import { expectReceived, placeWithTopic, publishNumbers, range, untilCommitted } from "./workload.ts";
+import { expectReceived, placeWithTopic, publishNumbers, range } from "./workload.ts";
 
 const cluster = sharedKraft();
 
 kafkaBrokerSuite(platformatic, cluster);
 
 describe("the settings of @platformatic/kafka", () => {
-  it("cannot turn off Kafka's acknowledgement", async () => {
-    const topic = { config: { "cleanup.policy": "compact" } };
-    await using place = await placeWithTopic(platformatic, await cluster(), topic, { producer: { acks: 0 } });
-    await assert.rejects(send(place.broker, message("keyless")), /set a key if it is compacted/);
-  });
-
   it("cannot commit a message before it is recorded", async () => {
     const kafka = await cluster();
     const consumer = { autocommit: 100 };
     await using place = await placeWithTopic(platformatic, kafka, { partitions: 1 }, { consumer });
     await publishNumbers(place, range(0, 5));
-    let refusals = 0;
-    await using first = await worker(place, "search", {
-      receive({ key }) {
-        if (key === "k2") throw new Error(`the database is down (${++refusals})`);
-      },
-    });
-    await untilCommitted(kafka, place, 2);
-    await waitFor(() => refusals > 1, { what: "a retry" });
-    await first.stop();
-    await using second = await worker(place, "search");
-    await expectReceived(range(2, 5), second);
+    // In the first round owed commits nothing, so it cannot overwrite a commit of the client's.
+    for (const refused of [0, 2]) {
+      let refusals = 0;
+      await using one = await worker(place, "search", {
+        receive({ key }) {
+          if (key === `k${refused}`) throw new Error(`the database is down (${++refusals})`);
+        },
+      });
+      await waitFor(() => refusals > 1, { what: "a retry" });
+      assert.deepEqual(one.bodies, range(0, refused));
+    }
+    await using last = await worker(place, "search");
+    await expectReceived(range(2, 5), last);
   });
 
   it("choose Java's partition by default, and keep a custom partitioner's", async () => {

@@ -23,7 +23,7 @@ async function deleteBefore(kafka: Kraft, { topic }: Place, offset: number): Pro
 
 /** The ranges of offsets that were reported as deleted. */
 function reported(logs: Logs): string[] {
-  return logs.lines("error").flatMap((line) => /deleted offsets (\d+ to \d+) of partition 0/.exec(line)?.[1] ?? []);
+  return logs.lines("error").flatMap((line) => /deleted offsets (\S+ to \S+) of partition 0/.exec(line)?.[1] ?? []);
 }
 
 /** The default assigner of @platformatic/kafka takes the members in Kafka's order, which is random. */

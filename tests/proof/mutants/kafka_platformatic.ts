@@ -2,12 +2,13 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const FOLDER = "src/brokers/kafka/platformatic";
 const TEST = "tests/clusters/kafka/platformatic.test.ts";
+const THREE_NODES = "tests/clusters/kafka/three_nodes_platformatic.slow.test.ts";
 const SILENT_HOST = "tests/clusters/kafka/silent_host.slow.test.ts";
 
 /** The safeguards against the defaults and faults of `@platformatic/kafka`. */
 export const platformaticMutants: readonly Mutant[] = [
   ...mutantsOf(`${FOLDER}/connection.ts`, TEST, [
-    ["Platformatic's sends wait for Kafka", "acks: -1, ", "", "cannot turn off"],
+    ["Platformatic's sends wait for all replicas", "acks: -1, ", "", "an outage of that topic", THREE_NODES],
     ["Platformatic's keys get Java's partition", "unreduced! & WITHOUT_SIGN_BIT", "undefined", "Java's partition"],
     ["Platformatic's serializers are refused", "if (serialized === key) return", "return", "have serializers"],
     [
