@@ -15,7 +15,7 @@ export const platformaticMutants: readonly Mutant[] = [
       "a silent producer of Platformatic is replaced",
       "this.#replace(producer);",
       ";",
-      "kafka are replaced",
+      "are replaced if their first host",
       SILENT_HOST,
     ],
   ]),
