@@ -40,7 +40,8 @@ export interface ClusterKind {
   readonly name: string;
   start(): Promise<Cluster>;
   /** The example's code, if it cannot run as the guide has it. */
-  example?(): string; /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
+  example?(): string;
+  /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
   readonly clientOutageLog?: RegExp;
   /** Whether the guide warns that a crash of the leader loses the messages that it had not replicated. */
   readonly losesUnreplicated?: boolean;

@@ -80,12 +80,13 @@ for (const [client, when] of CASES) {
   });
 }
 
-it("a producer of kafkajs is replaced if its first host is silent during the login", async () => {
+it("a producer of kafkajs with SASL is replaced if its first host is silent", async () => {
   await using proxy = await tcpProxy(`tcp://${(await cluster()).brokers[0]}`);
   proxy.stall();
   const hosts = rotating(new URL(proxy.url).host);
   const sasl = { mechanism: "plain", username: "writer", password: "unused" } as const;
-  const options = { sasl, retry: { retries: 0 }, logLevel: logLevel.NOTHING };
+  // Without SASL, the retry would count as connected, and the send would fail instead.
+  const options = { sasl, requestTimeout: 1000, retry: { retries: 1 }, logLevel: logLevel.NOTHING };
   await using broker = kafkaBroker(() => new Kafka({ ...options, brokers: hosts() }).producer());
   await assert.rejects(send(broker, message(0)), BrokerUnavailable);
   assert.equal(hosts.calls, 2);

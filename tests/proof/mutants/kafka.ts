@@ -3,6 +3,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const LEADERS = "tests/clusters/kafka/mock/leader_change.test.ts";
 const TOPICS = "tests/clusters/kafka/mock/topic_errors.test.ts";
 const LOGIN = "tests/brokers/kafka/login.test.ts";
+const SILENT_HOST = "tests/clusters/kafka/silent_host.slow.test.ts";
 const SINGLE_NODE = "tests/clusters/kafka/single_node_platformatic.slow.test.ts";
 
 /** The safeguards against the faults of `kafkajs`, and the log of deleted messages. */
@@ -31,6 +32,9 @@ export const kafkaMutants: readonly Mutant[] = [
     ["a failing topic stays isolated", "this.#isolatedTopics.add(topic);", "", "the other topics while one is"],
     ["a replaced producer disconnects", "this.#disconnectIfUnused(previous);", "", "the other topics while one is"],
     ["a reused producer is kept", "producer !== previous.producer", "this.#canReplace", "cannot be replaced"],
+  ]),
+  ...mutantsOf("src/brokers/kafka/kafkajs_connection.ts", SILENT_HOST, [
+    ["a producer that cannot connect is replaced", "isNoReply(error) && session", "false && session", "with SASL"],
   ]),
   ...mutantsOf("src/brokers/kafka/subscription.ts", TOPICS, [
     ["a consumer waits for a new topic", "STARTUP_RETRIES = 4", "STARTUP_RETRIES = 0", "is being created"],
