@@ -1,10 +1,8 @@
 import { withFailureCause } from "../../../util/failure_policy.ts";
 import { causeIn, type CauseTable } from "../../shared/causes.ts";
-import { causeOf, rejectionOf } from "../errors.ts";
+import { causeOf, rejectionOf, UNKNOWN_TOPIC_OR_PARTITION } from "../errors.ts";
 import { UnusableConsumer } from "../member.ts";
 import { Silence } from "./silence.ts";
-
-const UNKNOWN_TOPIC_OR_PARTITION = 3;
 
 /** The client's own errors. Those of the cluster have a code, and are the same for every client. */
 const CAUSES: CauseTable = [
