@@ -4,6 +4,7 @@ import type { Json } from "./json.ts";
 import type { SchemaIssue, SchemaResult } from "./schema.ts";
 import { describeExtraFields, extraFieldsOf } from "./extra_fields.ts";
 import { pathOfIssue } from "./payload_paths.ts";
+import { warnIfUnconverted } from "./unconverted_version.ts";
 import { validate } from "./validate.ts";
 
 /** A stored payload cannot be decoded. Retrying cannot help, so the delivery is dead immediately. */
@@ -50,6 +51,7 @@ export function decodeJson(
   payload: Json,
   version: number,
 ): unknown | Promise<unknown> {
+  warnIfUnconverted(definition, version);
   const raw = applyUpgrade(definition, payload, version);
   if (definition.schema === undefined) {
     // An upgrade may have added non-JSON values, even if it returned the same object.

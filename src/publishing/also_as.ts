@@ -1,4 +1,5 @@
 import { decodePayload, storedPayload } from "../declaration/stored_payload.ts";
+import { warnIfUnconverted } from "../declaration/unconverted_version.ts";
 import { type AnyEventDefinition, isEvent, publishedTopic } from "../declaration/event.ts";
 import { encodePayload, type PayloadLimits } from "../declaration/payload.ts";
 import { rejectUnknownOptions, requireCallable, show } from "../util/validation.ts";
@@ -116,6 +117,7 @@ async function convertPayload(
   { event, from }: AlsoAs,
   limits: PayloadLimits,
 ): Promise<string> {
+  warnIfUnconverted(definition, version);
   // Parse again for each version, because `from` may mutate its argument.
   const converted = from(storedPayload(definition, payload, version));
   if (converted === undefined || isPromise(converted)) {
