@@ -3,40 +3,76 @@ import { compareSchemas } from "./compare_schemas.ts";
 import {
   BOTH_TOPICS,
   changesOfPublishing,
+  isOldVersionPublished,
   type Published,
   publishedOf,
   sharedTopics,
-  supportsOldVersion,
 } from "./compare_publishing.ts";
-import { type BreakingChange, BY_VERSION, changeOf } from "./rules.ts";
+import { type BreakingChange, changeOf } from "./rules.ts";
+import { RULE_OF_KIND } from "./schema_change.ts";
 
-/**
- * Lists breaking changes, ordered by event and path. Raising an event's version permits the changes in `BY_VERSION`.
- * Removing or renaming a field also requires that the old version remains available to its consumers.
- */
+/** Lists breaking changes, ordered by event and path. */
 export function breakingChanges(before: Catalogue, after: Catalogue): BreakingChange[] {
   const now = new Map(after.events.map((event) => [event.name, event]));
   const shared = Map.groupBy(sharedTopics(before, after), ({ event }) => event);
   return before.events.flatMap((event) => {
     const next = now.get(event.name);
     if (next === undefined) {
-      return [changeOf(event.name, "remove a field", "", "the event is gone, and every field with it")];
+      return [changeOf(event.name, "remove a field", "", "the event is gone, and every field with it", KEEP_EVENT)];
     }
     const found = changesOfEvent(publishedOf(before, event), publishedOf(after, next));
     return [...found, ...shared.get(event.name) ?? []];
   });
 }
 
+const KEEP_EVENT = "keep it until its deliveries are settled and no consumer reads it, then save a new catalogue";
+
 function changesOfEvent(before: Published, after: Published): BreakingChange[] {
   const [old, now] = [before.event, after.event];
-  const isNewer = now.version > old.version;
   const declared = [...changesOfAddress(old, now), ...changesOfPayload(old, now)];
-  const isAllowed = ({ rule }: BreakingChange) =>
-    isNewer && (BY_VERSION.has(rule) || supportsOldVersion(before, after));
-  const broken = [...declared.filter((change) => !isAllowed(change)), ...changesOfPublishing(before, after)];
-  if (now.version >= old.version) return broken;
+  const publishing = changesOfPublishing(before, after);
+  if (now.version > old.version) return [...unsolvedByNewVersion(declared, before, after), ...publishing];
+  if (now.version === old.version) return [...declared, ...publishing];
   const lower = `the version went down from ${old.version} to ${now.version}: one number for two contracts`;
-  return [changeOf(old.name, "change a field's meaning", "", lower), ...broken];
+  return [
+    changeOf(old.name, "change a field's meaning", "", lower, "never lower a version"),
+    ...declared,
+    ...publishing,
+  ];
+}
+
+/**
+ * A new version makes older readers wait, but does nothing else. Stored events need an `upgrade` if they no longer fit,
+ * and consumers need the old version if it had a field or topic that the new one lacks.
+ */
+function unsolvedByNewVersion(changes: BreakingChange[], before: Published, after: Published): BreakingChange[] {
+  const { version, schema } = before.event;
+  const addUpgrade = `add an upgrade, which converts the events that are stored as version ${version}`;
+  const lacksUpgrade = !after.event.upgradesOlderRows && readsStoredEvents(after, version);
+  const removals = changes.filter(({ rule }) => rule === "remove a field" || rule === "rename a field");
+  if (removals.length === 0) {
+    // Without an earlier schema, nothing shows that stored events fail the new one.
+    if (!lacksUpgrade || schema === null) return [];
+    return withAdvice(changes.filter(({ rule }) => rule !== "change a field's meaning"), addUpgrade);
+  }
+  // An event that is not published can only be meant for this application's receivers, present or future.
+  if (lacksUpgrade || (before.publishers.length === 0 && !after.event.upgradesOlderRows)) {
+    return withAdvice(removals, addUpgrade);
+  }
+  if (isOldVersionPublished(before, after)) return [];
+  const keepPublishing = `keep publishing version ${version} on its topic with alsoAs, and give the new version ` +
+    "another topic; or update every consumer first, and then save a new catalogue";
+  return withAdvice(removals, keepPublishing);
+}
+
+/** Whether application code gets stored events of this version: a receiver, or the `from` of another version. */
+function readsStoredEvents({ event, publishers, hasLocalReceivers }: Published, version: number): boolean {
+  return hasLocalReceivers ||
+    publishers.some(({ alsoAs }) => alsoAs.some((other) => other.event === event.name && other.version !== version));
+}
+
+function withAdvice(changes: readonly BreakingChange[], instead: string): BreakingChange[] {
+  return changes.map((change) => ({ ...change, instead }));
 }
 
 function changesOfAddress({ name, topic }: CataloguedEvent, after: CataloguedEvent): BreakingChange[] {
@@ -52,12 +88,18 @@ function changesOfPayload(before: CataloguedEvent, after: CataloguedEvent): Brea
   if (before.schema === null && after.schema === null) return [];
   if (before.schema === null) {
     const any = before.validator === null ? "any JSON" : "what its validator says";
-    return [changeOf(name, "tighten a type", "", `the payload was ${any} and has a schema now`)];
+    const instead = "if every stored event fits the schema, save a new catalogue; otherwise give the event an " +
+      "upgrade and a new version";
+    return [changeOf(name, "tighten a type", "", `the payload was ${any} and has a schema now`, instead)];
   }
   if (after.schema === null) {
-    return [changeOf(name, "remove a field", "", "the schema is gone, so no field is guaranteed")];
+    const instead = "keep a schema that can produce JSON Schema, or save a new catalogue to give up this check";
+    return [changeOf(name, "remove a field", "", "the schema is gone, so no field is guaranteed", instead)];
   }
-  return compareSchemas(before.schema, after.schema).map(({ rule, path, what }) => changeOf(name, rule, path, what));
+  return compareSchemas(before.schema, after.schema).flatMap(({ kind, path, what }) => {
+    const rule = RULE_OF_KIND[kind];
+    return rule === undefined ? [] : changeOf(name, rule, path, what);
+  });
 }
 
 /**

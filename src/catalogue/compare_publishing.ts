@@ -6,6 +6,7 @@ import type { Catalogue, CataloguedEvent, CataloguedPublishing } from "./catalog
 import { compareSchemas } from "./compare_schemas.ts";
 import type { JsonSchema } from "./payload_schema.ts";
 import { type BreakingChange, changeOf } from "./rules.ts";
+import { isBreaking, RULE_OF_KIND } from "./schema_change.ts";
 import { owedCommand } from "../util/command_line.ts";
 
 /** An event with its publishers. */
@@ -35,17 +36,12 @@ export function publishedOf({ anyEventReceivers = [] }: Catalogue, event: Catalo
   return { event, publishers, hasLocalReceivers: deliveries.length > publishers.length };
 }
 
-/**
- * Whether the old version is still supported after a version bump: `alsoAs` publishes it with a compatible schema, and
- * `upgrade` converts stored events for local receivers.
- */
-export function supportsOldVersion(before: Published, after: Published): boolean {
+/** Whether `alsoAs` still publishes the old version wherever it went before, with a compatible schema. */
+export function isOldVersionPublished(before: Published, after: Published): boolean {
   const left = publishedVersionsOf(after);
-  const own = publishedVersionsOf(before).filter(({ isOwn }) => isOwn);
-  const areReadersServed = own.every((old) =>
+  return publishedVersionsOf(before).filter(({ isOwn }) => isOwn).every((old) =>
     left.some((now) => isSameTopic(old, now) && now.version === old.version && areCompatible(old.schema, now.schema))
   );
-  return areReadersServed && (after.event.upgradesOlderRows || (own.length > 0 && !after.hasLocalReceivers));
 }
 
 /** Lists the publisher changes that break consumers of the event's topics. */
@@ -69,12 +65,11 @@ function changesOfVersions(before: Published, after: Published): BreakingChange[
       // compare.ts compares the schemas of the fired version.
       if (old.isOwn && same.isOwn) continue;
       if (old.schema === null || same.schema === null) continue;
-      const found = compareSchemas(old.schema, same.schema);
-      changes.push(
-        ...found.map(({ rule, path, what }) =>
-          changeOf(name, rule, path, `${what}, in version ${old.version} under topic "${old.topic}"`)
-        ),
-      );
+      for (const { kind, path, what } of compareSchemas(old.schema, same.schema)) {
+        const rule = RULE_OF_KIND[kind];
+        const where = `in version ${old.version} under topic "${old.topic}"`;
+        if (rule !== undefined) changes.push(changeOf(name, rule, path, `${what}, ${where}`, KEEP_SCHEMA));
+      }
       continue;
     }
     // A new version on the same topic is covered by the version rules in compare.ts.
@@ -98,6 +93,8 @@ function changesOfVersions(before: Published, after: Published): BreakingChange[
   }
   return changes;
 }
+
+const KEEP_SCHEMA = "keep the schema of a version that alsoAs publishes, and let its from convert the new payloads";
 
 /** What to do instead of renaming a topic. */
 export const BOTH_TOPICS =
@@ -180,5 +177,5 @@ function isSameTopic(a: PublishedVersion, b: PublishedVersion): boolean {
 
 function areCompatible(before: JsonSchema | null, after: JsonSchema | null): boolean {
   if (before === null || after === null) return before === after;
-  return compareSchemas(before, after).length === 0;
+  return !compareSchemas(before, after).some(isBreaking);
 }

@@ -1,19 +1,17 @@
+import { alternativesOf } from "./alternatives.ts";
+import { compareConstraints } from "./compare_constraints.ts";
 import { resolveRef, typeOf } from "./fields.ts";
 import type { JsonSchema } from "./payload_schema.ts";
-import type { ChangeRule } from "./rules.ts";
-
-/** A change within a payload. */
-export interface FieldChange {
-  readonly rule: ChangeRule;
-  readonly path: string;
-  readonly what: string;
-}
+import { affectsStoredEvents, isBreaking, type SchemaChange } from "./schema_change.ts";
 
 /**
- * Lists the schema changes that break existing consumers or stored events. Adding an optional field breaks neither.
- * Differences that cannot be compared structurally count as a tightened type.
+ * Lists the changes between two schemas that matter to stored events or to readers with the earlier schema. Differences
+ * that cannot be compared structurally count as tightened.
+ *
+ * Most schemas ignore fields that they do not name. The comparison assumes that stored events have no such fields, so
+ * adding an optional field is not a change.
  */
-export function compareSchemas(before: JsonSchema, after: JsonSchema): FieldChange[] {
+export function compareSchemas(before: JsonSchema, after: JsonSchema): SchemaChange[] {
   return new Comparison(before, after).changes(before, after, "");
 }
 
@@ -28,48 +26,80 @@ class Comparison {
     this.#after = after;
   }
 
-  changes(before: unknown, after: unknown, path: string): FieldChange[] {
+  changes(before: unknown, after: unknown, path: string): SchemaChange[] {
     const [old, now] = [resolveRef(this.#before, before), resolveRef(this.#after, after)];
+    return this.#unlessOpen(old, now, () => this.#unions(old, now, path));
+  }
+
+  #unlessOpen(old: unknown, now: unknown, compare: () => SchemaChange[]): SchemaChange[] {
     if (this.#open.some(([a, b]) => a === old && b === now)) return [];
     this.#open.push([old, now]);
     try {
-      return this.#compare(old, now, path);
+      return compare();
     } finally {
       this.#open.pop();
     }
   }
 
-  #compare(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
-    if (optionsOf(old) ?? optionsOf(now)) return this.#unions(old, now, path);
-    const types = this.#types(old, now, path);
-    if (types.length > 0) return types;
-    return [...this.#fields(old, now, path), ...this.#items(old, now, path), ...compareConstraints(old, now, path)];
+  /** Each old alternative needs a new one that accepts its values. A schema that is no union has one alternative. */
+  #unions(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
+    const [before, after] = [alternativesOf(this.#before, old), alternativesOf(this.#after, now)];
+    const pairs = before.flatMap((from) =>
+      after.map((to) => {
+        const compare = (): SchemaChange[] => this.#alternatives(from, to, path);
+        const isWholeSchema = from === old && to === now;
+        return { from, to, changes: isWholeSchema ? compare() : this.#unlessOpen(from, to, compare) };
+      })
+    );
+    const accepting = pairs.filter(({ changes }) => !changes.some(affectsStoredEvents));
+    const lost = before.filter((option) => !accepting.some(({ from }) => from === option));
+    const added = after.filter((option) => !accepting.some(({ to }) => to === option));
+    const ofKept = after.flatMap((option) => mildest(accepting.filter(({ to }) => to === option)));
+    const what = `${typeOf(this.#before, old)} became ${typeOf(this.#after, now)}`;
+    if (lost.length !== added.length) {
+      return [{ kind: lost.length > 0 ? "tightened" : "widened", path, what }, ...ofKept];
+    }
+    // As many were added as lost, so each lost alternative was probably edited.
+    const edited = pairs.filter(({ from, to }) => lost.includes(from) && to === added[lost.indexOf(from)]);
+    return [...edited.flatMap(({ changes }) => changes), ...ofKept];
   }
 
-  #types(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
-    const [before, after] = [typesOf(old), typesOf(now)];
+  #alternatives(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
     const [was, is] = [typeOf(this.#before, old), typeOf(this.#after, now)];
-    if (before === null && after !== null) return [tightened(path, `anything was allowed, now ${is}`)];
-    if (before !== null && after === null) return [widened(path, `${was} became anything`)];
-    if (before === null || after === null) return [];
-    const lost = before.filter((type) => !after.includes(type) && !(type === "integer" && after.includes("number")));
-    if (lost.length > 0) return [tightened(path, `${was} became ${is}`)];
-    const gained = after.filter((type) => !before.includes(type));
-    return gained.length > 0 ? [widened(path, `${was} became ${is}`)] : [];
+    if (old.type === undefined && now.type !== undefined) {
+      return [{ kind: "tightened", path, what: `anything was allowed, now ${is}` }];
+    }
+    if (old.type !== undefined && now.type === undefined) {
+      const isAnything = now.allOf === undefined && now.not === undefined;
+      return [{ kind: isAnything ? "widened" : "tightened", path, what: `${was} became ${is}` }];
+    }
+    const gainsFractions = old.type === "integer" && now.type === "number";
+    if (old.type !== now.type && !gainsFractions) return [{ kind: "tightened", path, what: `${was} became ${is}` }];
+    const constraints = compareConstraints(old, now, path);
+    if (gainsFractions) {
+      return [{ kind: "widened", path, what: `${was} became ${is}` }, ...constraints.filter(isBreaking)];
+    }
+    return [
+      ...this.#fields(old, now, path),
+      ...this.#unnamedFields(old, now, path),
+      ...this.#items(old, now, path),
+      ...this.#intersections(old, now, path),
+      ...constraints,
+    ];
   }
 
-  #fields(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
+  #fields(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
     const [before, after] = [propertiesOf(old), propertiesOf(now)];
     const added = Object.keys(after).filter((name) => !Object.hasOwn(before, name));
-    const changes: FieldChange[] = [];
+    const changes: SchemaChange[] = [];
     for (const [name, schema] of Object.entries(before)) {
-      const here = path === "" ? name : `${path}.${name}`;
+      const here = pathOfField(path, name);
       if (Object.hasOwn(after, name)) {
         if (requires(old, name) && !requires(now, name)) {
-          changes.push({ rule: "remove a field", path: here, what: "it was always there, and is optional now" });
+          changes.push({ kind: "removed", path: here, what: "it was always there, and is optional now" });
         }
         if (!requires(old, name) && requires(now, name)) {
-          changes.push({ rule: "add a required field", path: here, what: "it was optional, and is required now" });
+          changes.push({ kind: "required", path: here, what: "it was optional, and is required now" });
         }
         changes.push(...this.changes(schema, after[name], here));
         continue;
@@ -80,135 +110,92 @@ class Comparison {
       );
       changes.push(
         renamedTo === undefined
-          ? { rule: "remove a field", path: here, what: "it is gone" }
-          : { rule: "rename a field", path: here, what: `it is gone, and ${renamedTo} of the same type is new` },
+          ? { kind: "removed", path: here, what: "it is gone" }
+          : { kind: "renamed", path: here, what: `it is gone, and ${renamedTo} of the same type is new` },
       );
     }
-    for (const name of added.filter((name) => requires(now, name))) {
-      changes.push({
-        rule: "add a required field",
-        path: path === "" ? name : `${path}.${name}`,
-        what: "it is new and required",
-      });
+    // A record with fixed keys requires fields that are not among its properties.
+    for (const name of requiredOf(now).filter((name) => !Object.hasOwn(before, name) && !requires(old, name))) {
+      changes.push({ kind: "required", path: pathOfField(path, name), what: "it is new and required" });
+    }
+    for (const name of requiredOf(old).filter((name) => !Object.hasOwn(before, name) && !requires(now, name))) {
+      changes.push({ kind: "relaxed", path: pathOfField(path, name), what: "it is optional now" });
+    }
+    for (const name of added.filter((name) => !requires(now, name))) {
+      changes.push(...this.#newOptionalField(old, after[name], pathOfField(path, name)));
     }
     return changes;
   }
 
-  #items(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
-    const [before, after] = [old.items, now.items];
-    if (Array.isArray(before) || Array.isArray(after)) {
-      return same(before, after) ? [] : [tightened(`${path}[]`, "the tuple differs")];
-    }
+  /** Such a field matters only if the earlier schema had a rule for the fields that it did not name. */
+  #newOptionalField({ additionalProperties: rule }: JsonSchema, field: unknown, path: string): SchemaChange[] {
+    if (rule === false) return [{ kind: "relaxed", path, what: "it is new, and the earlier schema was strict" }];
+    return Object.keys(resolveRef(this.#before, rule)).length === 0 ? [] : this.changes(rule, field, path);
+  }
+
+  /** Compares what records and strict objects say about the fields that they do not name. */
+  #unnamedFields(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
+    const here = `${path}[*]`;
+    const [oldPatterns, newPatterns] = [Object(old.patternProperties), Object(now.patternProperties)];
+    const patterns = Object.keys({ ...oldPatterns, ...newPatterns });
+    const hasKeyRule = (old.propertyNames ?? now.propertyNames) !== undefined;
     return [
-      ...before === undefined && after === undefined ? [] : this.changes(before ?? {}, after ?? {}, `${path}[]`),
-      ...this.#others(old.additionalProperties, now.additionalProperties, path),
+      ...this.#extras(old.additionalProperties, now.additionalProperties, path, "fields that are not named"),
+      ...patterns.flatMap((pattern) => this.changes(oldPatterns[pattern], newPatterns[pattern], here)),
+      ...hasKeyRule ? this.changes(old.propertyNames ?? ANY_KEY, now.propertyNames ?? ANY_KEY, here) : [],
     ];
   }
 
-  /** Compares `additionalProperties`. Stored events may have such fields, so forbidding them is breaking. */
-  #others(before: unknown = true, after: unknown = true, path: string): FieldChange[] {
-    if (before === false || same(before, after)) return [];
-    if (after === false) return [tightened(path, "fields that are not named are no longer allowed")];
-    return this.changes(before === true ? {} : before, after === true ? {} : after, `${path}[*]`);
+  /** Compares `additionalProperties` or `additionalItems`. Each is false, a schema, or absent to allow anything. */
+  #extras(before: unknown, after: unknown, path: string, extras: string): SchemaChange[] {
+    if (before === after) return [];
+    if (before === false) return [{ kind: "relaxed", path, what: `${extras} are allowed now` }];
+    if (after === false) return [{ kind: "tightened", path, what: `${extras} are no longer allowed` }];
+    return this.changes(before, after, `${path}[*]`);
   }
 
-  /** Each old union member needs a compatible new one. Unmatched members are compared by position. */
-  #unions(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
-    const [before, after] = [optionsOf(old) ?? [old], optionsOf(now) ?? [now]];
-    const [was, is] = [typeOf(this.#before, old), typeOf(this.#after, now)];
-    const fits = (a: unknown, b: unknown) => this.changes(a, b, path).length === 0;
-    const left = before.filter((option) => !after.some((candidate) => fits(option, candidate)));
-    const fresh = after.filter((option) => !before.some((candidate) => fits(candidate, option)));
-    if (left.length === 0) return fresh.length === 0 ? [] : [widened(path, `${was} became ${is}`)];
-    if (left.length === fresh.length) return left.flatMap((option, index) => this.changes(option, fresh[index], path));
-    return [tightened(path, `${was} became ${is}`)];
+  #items(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
+    const [before, after, here] = [old.items, now.items, `${path}[]`];
+    if (before === undefined && after === undefined) return [];
+    if (!Array.isArray(before) && !Array.isArray(after)) return this.changes(before, after, here);
+    if (!Array.isArray(before) || !Array.isArray(after) || before.length !== after.length) {
+      return [{ kind: "tightened", path: here, what: "the tuple differs" }];
+    }
+    return [
+      ...before.flatMap((item, index) => this.changes(item, after[index], here)),
+      ...this.#extras(old.additionalItems, now.additionalItems, path, "further items"),
+    ];
+  }
+
+  /** Compares the members of `allOf` by position. */
+  #intersections({ allOf: before }: JsonSchema, { allOf: after }: JsonSchema, path: string): SchemaChange[] {
+    if (!Array.isArray(after)) return before === undefined ? [] : [{ kind: "relaxed", path, what: "allOf is gone" }];
+    if (!Array.isArray(before)) return [{ kind: "tightened", path, what: "allOf is new" }];
+    if (before.length !== after.length) return [{ kind: "tightened", path, what: "allOf differs" }];
+    return before.flatMap((member, index) => this.changes(member, after[index], path));
   }
 }
 
-function tightened(path: string, what: string): FieldChange {
-  return { rule: "tighten a type", path, what };
+const ANY_KEY: JsonSchema = { type: "string" };
+
+/** The changes of the pair that differs least, preferring one without breaking changes. Empty if there is no pair. */
+function mildest(pairs: readonly { readonly changes: SchemaChange[] }[]): SchemaChange[] {
+  const lists = pairs.map(({ changes }) => changes).toSorted((a, b) => a.length - b.length);
+  return lists.find((changes) => !changes.some(isBreaking)) ?? lists[0] ?? [];
 }
 
-// Widening is breaking because existing consumers receive types they do not expect.
-function widened(path: string, what: string): FieldChange {
-  return { rule: "change a field's meaning", path, what };
-}
-
-function optionsOf(schema: JsonSchema): unknown[] | undefined {
-  const options = schema.anyOf ?? schema.oneOf;
-  return Array.isArray(options) ? options : undefined;
-}
-
-/** The types that a value may have; null for any. */
-function typesOf(schema: JsonSchema): readonly string[] | null {
-  const { type } = schema;
-  if (typeof type === "string") return [type];
-  if (Array.isArray(type)) return type;
-  const values = "const" in schema ? [schema.const] : Array.isArray(schema.enum) ? schema.enum : null;
-  if (values === null) return null;
-  return [...new Set(values.map((value) => value === null ? "null" : Array.isArray(value) ? "array" : typeof value))];
+function pathOfField(path: string, name: string): string {
+  return path === "" ? name : `${path}.${name}`;
 }
 
 function propertiesOf(schema: JsonSchema): Record<string, unknown> {
   return (schema.properties ?? {}) as Record<string, unknown>;
 }
 
-function requires({ required }: JsonSchema, name: string): boolean {
-  return Array.isArray(required) && required.includes(name);
+function requiredOf({ required }: JsonSchema): readonly string[] {
+  return Array.isArray(required) ? required : [];
 }
 
-function same(a: unknown, b: unknown): boolean {
-  return JSON.stringify(a) === JSON.stringify(b);
-}
-
-const LOWER_BOUNDS = ["minimum", "exclusiveMinimum", "minLength", "minItems", "minProperties"];
-const UPPER_BOUNDS = ["maximum", "exclusiveMaximum", "maxLength", "maxItems", "maxProperties"];
-
-/** Constraints that count as tightened when added or changed. */
-const CONSTRAINTS = [
-  "pattern",
-  "format",
-  "multipleOf",
-  "uniqueItems",
-  "contentEncoding",
-  "allOf",
-  "not",
-  "propertyNames",
-];
-
-/** Lists tightened constraints on an unchanged type. Relaxing a constraint is not breaking. */
-export function compareConstraints(old: JsonSchema, now: JsonSchema, path: string): FieldChange[] {
-  const changes: FieldChange[] = [];
-  const tightened = (what: string) => changes.push({ rule: "tighten a type", path, what });
-  for (const keyword of LOWER_BOUNDS) compare(keyword, old[keyword] ?? -Infinity, now[keyword] ?? -Infinity, 1);
-  for (const keyword of UPPER_BOUNDS) compare(keyword, old[keyword] ?? Infinity, now[keyword] ?? Infinity, -1);
-  for (const keyword of CONSTRAINTS) {
-    if (now[keyword] === undefined || same(old[keyword], now[keyword])) continue;
-    // The pattern that a validator emits for a format varies between its releases.
-    if (keyword === "pattern" && now.format !== undefined) continue;
-    tightened(old[keyword] === undefined ? `${keyword} is new` : `${keyword} differs`);
-  }
-  const [before, after] = [valuesOf(old), valuesOf(now)];
-  if (after !== null) {
-    const lost = before?.filter((value) => !after.includes(value));
-    if (lost === undefined) tightened(`only ${after.join(", ")} is left`);
-    else if (lost.length > 0) tightened(`${lost.join(", ")} is no longer allowed`);
-  }
-  return changes;
-
-  function compare(keyword: string, was: unknown, is: unknown, direction: 1 | -1): void {
-    if ((Number(is) - Number(was)) * direction > 0) {
-      tightened(`${keyword} went from ${formatBound(was)} to ${formatBound(is)}`);
-    }
-  }
-}
-
-/** The `const` or `enum` values as JSON strings; null if unrestricted. */
-function valuesOf(schema: JsonSchema): string[] | null {
-  if ("const" in schema) return [JSON.stringify(schema.const)];
-  return Array.isArray(schema.enum) ? schema.enum.map((value) => JSON.stringify(value)) : null;
-}
-
-function formatBound(bound: unknown): string {
-  return Number.isFinite(bound) ? String(bound) : "none";
+function requires(schema: JsonSchema, name: string): boolean {
+  return requiredOf(schema).includes(name);
 }

@@ -8,19 +8,13 @@ export type ChangeRule =
 
 /** The safe alternative to each kind of change. */
 export const RULES: Readonly<Record<ChangeRule, string>> = {
-  "add a required field": "give it a new version, or default it",
-  "rename a field": "add the new name, publish both, remove the old one later",
-  "remove a field": "stop reading it, confirm that no consumer does, then remove it",
-  "tighten a type": "give it a new version",
-  "change a field's meaning": "add a field of a new name, and never redefine one",
+  "add a required field": "give the event an upgrade and a new version, or default it",
+  "rename a field":
+    "give the event an upgrade and a new version; if it is published, publish both versions with alsoAs",
+  "remove a field": "stop reading it, confirm that no consumer does, then remove it in a new version with an upgrade",
+  "tighten a type": "give the event an upgrade and a new version",
+  "change a field's meaning": "give the event a new version, and deploy its readers first",
 };
-
-/** The changes that raising the event's version permits. */
-export const BY_VERSION: ReadonlySet<ChangeRule> = new Set([
-  "add a required field",
-  "tighten a type",
-  "change a field's meaning",
-]);
 
 /** A change that breaks existing consumers or stored events. */
 export interface BreakingChange {

@@ -81,10 +81,15 @@ function jsonOf(document: unknown): string {
 }
 
 /**
- * Finds breaking changes, each with the violated rule and a safe alternative. Adding an event or optional field is
- * safe. A new required field, narrower type or new meaning needs a higher version. Removing a field also requires
- * keeping the old version (`alsoAs`), unless the event is never published. A change of meaning alone cannot be
- * detected.
+ * Finds breaking changes, each with the violated rule and a safe alternative.
+ *
+ * - Adding an event or an optional field passes. So does relaxing a limit, but deploy the event's readers first.
+ * - A new enum value or a further type, such as `null`, needs a higher version.
+ * - A new required field or a narrower type also needs an `upgrade`, if a receiver reads the stored events.
+ * - Removing or renaming a field of a published event also needs `alsoAs`, to keep publishing the old version.
+ *
+ * It cannot see the fields of an event whose `schema` in the catalogue is null, a change of meaning, custom checks or
+ * what an `upgrade` does. `owed catalogue --against` also names the events that it could not check.
  *
  * @param before the earlier catalogue, or its parsed JSON
  * @param after the current catalogue, or its parsed JSON

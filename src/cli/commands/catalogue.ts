@@ -7,13 +7,14 @@ import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
 import { path } from "@optique/run/valueparser";
 import type { Catalogue } from "../../catalogue/catalogue.ts";
+import { comparisonNotes } from "../../catalogue/comparison_notes.ts";
 import type { BreakingChange } from "../../catalogue/rules.ts";
 import { catalogue, compareCatalogues, consumersSeen, renderCatalogue } from "../../operations/catalogue.ts";
 import { type Command, defineCommand, exampleFooter, printResult } from "../command.ts";
 import { decodeText } from "../decode_text.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
 import { openApp } from "../open_app.ts";
-import { printLines } from "../output.ts";
+import { printLines, printNotice } from "../output.ts";
 import { appArgument } from "../options.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import { type CommandArgument, owedCommand, shellWord } from "../../util/command_line.ts";
@@ -76,6 +77,8 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     }
     if (before === undefined) return exitCodes.ok;
     const broken = compared(before, declared, against!);
+    const notes = comparisonNotes(before as Catalogue, declared);
+    if (notes.length > 0) printNotice(notes.map((note) => `owed: ${note}`));
     await printResult(json, broken, () => textOf(broken));
     return broken.length > 0 ? exitCodes.negative : exitCodes.ok;
   } finally {
@@ -123,7 +126,7 @@ function compared(before: unknown, after: Catalogue, file: string): BreakingChan
   }
 }
 
-const CAVEAT = "Changes to a field's meaning cannot be detected: give a new meaning a new name.";
+const CAVEAT = "Changes to a field's meaning cannot be detected, nor those to custom checks and transforms.";
 
 /** Formats breaking changes for a terminal. */
 export function textOf(broken: readonly BreakingChange[]): string[] {

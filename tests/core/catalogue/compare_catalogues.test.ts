@@ -82,6 +82,11 @@ describe("breaking change detection", () => {
       [z.object({}), z.strictObject({})],
       [z.any(), z.string()],
       [z.tuple([z.string()]), z.tuple([z.int()])],
+      [z.string().startsWith("ord_"), z.string().startsWith("order_")],
+      [z.number().min(0), z.number().positive()],
+      [z.string(), z.string().max(5).nullable()],
+      [z.looseRecord(z.string().regex(/^n/), z.number()), z.looseRecord(z.string().regex(/^n/), z.string())],
+      [z.string().min(1).and(z.string().max(9)), z.string().min(1).and(z.string().max(5))],
     ];
     for (const [before, after] of cases) {
       const found = schemas(z.object({ at: before }), z.object({ at: after }));
@@ -91,7 +96,7 @@ describe("breaking change detection", () => {
 
   it("accepts relaxed constraints on the same type", () => {
     const cases: [z.ZodType, z.ZodType][] = [
-      [z.enum(["a"]), z.enum(["a", "b"])],
+      [z.number().positive(), z.number().min(0)],
       [z.literal("a"), z.string()],
       [z.string().max(5), z.string().max(6)],
       [z.string().max(5), z.string()],
@@ -115,6 +120,22 @@ describe("breaking change detection", () => {
     for (const [before, after] of cases) {
       const is = schemas(z.object({ at: before }), z.object({ at: after }));
       assert.deepEqual(is, found, after.type);
+    }
+  });
+
+  it("reports a new enum value in the same way however the enum is written", () => {
+    const forms = [z.enum, (values: string[]) => z.union(values.map((value) => z.literal(value)))];
+    for (const [before, after] of forms.flatMap((one) => forms.map((other) => [one, other] as const))) {
+      const paidBy = (method: z.ZodType) => catalogueWith({ schema: z.object({ method }) });
+      const old = paidBy(before(["card", "invoice"]));
+      assert.deepEqual(compareCatalogues(old, paidBy(after(["invoice", "card"]))), []);
+      assert.deepEqual(compareCatalogues(old, paidBy(after(["card", "invoice", "wallet"]))), [{
+        event: "orders.placed",
+        path: "method",
+        rule: "change a field's meaning",
+        what: '"wallet" is new',
+        instead: "give the event a new version, and deploy its readers first",
+      }]);
     }
   });
 
@@ -147,6 +168,12 @@ describe("breaking change detection", () => {
     };
     assert.deepEqual(schemas(tree(z.string()), tree(z.string())), []);
     assert.deepEqual(schemas(tree(z.string()), tree(z.int())), ["tighten a type: name"]);
+    assert.deepEqual(schemas(z.object({ at: z.json() }), z.object({ at: z.json() })), []);
+  });
+
+  it("follows a reference from an optional field", () => {
+    const refund = (amount: z.ZodType) => z.object({ refund: z.object({ amount }).meta({ id: "Money" }).optional() });
+    assert.deepEqual(schemas(refund(z.string()), refund(z.int())), ["tighten a type: refund.amount"]);
   });
 
   it("a version bump permits the changes documented as needing one", () => {

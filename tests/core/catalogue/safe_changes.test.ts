@@ -48,7 +48,7 @@ describe('the table "Which event changes are safe"', () => {
       { ...withoutTotal, sum: z.string() },
       "rename a field",
       "total",
-      /add the new name, publish both/,
+      /an upgrade and a new version; if it is published, publish both/,
     ],
     ["remove a field", withoutTotal, "remove a field", "total", /stop reading it, confirm that no consumer does/],
     ["tighten a type: text to number", { ...fields, total: z.int() }, "tighten a type", "total", /new version/],
@@ -130,6 +130,42 @@ describe("a new event version", () => {
     assert.deepEqual(found(heard(V1), heard(V2, { alsoAs: [beside] })), []);
     // The only receiver is the publisher, which sends old rows in their stored version.
     assert.deepEqual(found(published(V1), published(bare, { alsoAs: [beside] })), []);
+  });
+
+  it("needs upgrade for a required field or a narrower type, unless no code reads the stored events", () => {
+    const heard = (one: AnyEventDefinition) => listed([receiver(one, "stock", () => {})]);
+    const audited = (one: AnyEventDefinition) => listed([receiver(anyEvent, "audit", () => {})], [one]);
+    for (const shape of [{ ...fields, gift: z.boolean() }, { ...fields, total: z.int() }]) {
+      for (const application of [heard, audited]) {
+        assert.deepEqual(
+          compareCatalogues(application(V1), application(orders(shape, 2))).map(({ instead }) => instead),
+          [
+            "add an upgrade, which converts the events that are stored as version 1",
+          ],
+        );
+        assert.deepEqual(found(application(V1), application(orders(shape, 2, { upgrade }))), []);
+      }
+      assert.deepEqual(found(published(V1), published(orders(shape, 2))), []);
+    }
+  });
+
+  it("needs upgrade if alsoAs converts the stored events", () => {
+    const next = (more: object) =>
+      published(orders({ ...others, sum: z.string(), gift: z.boolean() }, 3, { topic: "order.placed.v2", ...more }), {
+        alsoAs: [beside],
+      });
+    assert.deepEqual(found(transition, next({})), ["add a required field: gift"]);
+    assert.deepEqual(found(transition, next({ upgrade })), []);
+  });
+
+  it("says which of upgrade and alsoAs a rename still lacks", () => {
+    const heard = (one: AnyEventDefinition) => listed([publish(broker, one), receiver(one, "stock", () => {})]);
+    const advice = (more: object) =>
+      compareCatalogues(heard(V1), heard(orders({ ...others, sum: z.string() }, 2, more))).map(({ instead }) =>
+        instead
+      );
+    assert.match(advice({}).join("\n"), /^add an upgrade[^\n]*$/);
+    assert.match(advice({ upgrade }).join("\n"), /^keep publishing version 1 on its topic with alsoAs[^\n]*$/);
   });
 
   it("needs only upgrade if the event is never published", () => {

@@ -39,6 +39,20 @@ it("writes a newline-terminated file that can serve as a baseline", async () => 
   assert.deepEqual([version!.code, rules(version!)], [0, []]);
 });
 
+it("names an event that it could not check, without changing its exit code or output", async () => {
+  await using file = temporaryFile("events.json");
+  await command(["--json", "--output", file.path], "untyped");
+  const [text, json] = await Promise.all([
+    command(["--against", file.path], "untyped"),
+    command(["--against", file.path, "--json"], "untyped"),
+  ]);
+  for (const { code, stderr } of [text, json]) {
+    assert.equal(code, 0);
+    assert.match(stderr, /^owed: did not check the fields of orders\.noted: no schema is declared\.[^\n]*$/);
+  }
+  assert.equal(json.stdout, "[]");
+});
+
 it("queries the database for consumers only with --seen", async () => {
   const [seen, away, both] = await Promise.all([
     relay(["catalogue", app("catalogued"), "--seen"]),

@@ -1,4 +1,5 @@
 import { brokerClusterMutants } from "./broker_clusters.ts";
+import { catalogueMutants } from "./catalogue.ts";
 import { circuitBreakerMutants } from "./circuit_breaker.ts";
 import { connectionMutants } from "./connections.ts";
 import { databaseClusterMutants } from "./database_clusters.ts";
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...mysqlOperationMutants,
   ...mysqlTransactionMutants,
   ...ruleMutants,
+  ...catalogueMutants,
   ...circuitBreakerMutants,
   ...connectionMutants,
   ...databaseClusterMutants,

@@ -1,0 +1,40 @@
+// Validators write the same choice in different ways: `string | null` as a list of types or as `anyOf`, and a set of
+// values as `enum` or as a union of `const`. This file reduces them to one form, so that they compare as equal.
+
+import { resolveRef } from "./fields.ts";
+import type { JsonSchema } from "./payload_schema.ts";
+
+/**
+ * Splits a schema into its alternatives. Each has at most one `type` and is not itself a union. The literal values of
+ * one type form a single alternative with an `enum`. A schema that is already in this form is returned as it is.
+ *
+ * @param root the document in which `$ref`s are resolved
+ */
+export function alternativesOf(root: JsonSchema, schema: JsonSchema): JsonSchema[] {
+  const members = flatten(root, schema, []);
+  const literals = members.flatMap((member) => "const" in member ? [member.const] : listOf(member.enum) ?? []);
+  const enums = [...Map.groupBy(literals, jsonTypeOf)].map(([type, values]) =>
+    type === "null" ? { type } : { type, enum: values }
+  );
+  return [...enums, ...members.filter((member) => !("const" in member || "enum" in member))];
+}
+
+/** @param enclosing the unions that contain this schema, because a union may list itself */
+function flatten(root: JsonSchema, schema: JsonSchema, enclosing: readonly JsonSchema[]): JsonSchema[] {
+  if (enclosing.includes(schema)) return [];
+  const { anyOf, oneOf, allOf, ...shared } = schema;
+  // Draft 7 ignores the keywords beside a `$ref`, so validators wrap it in an `allOf` with one member.
+  const members = listOf(anyOf) ?? listOf(oneOf) ?? (listOf(allOf)?.length === 1 ? listOf(allOf) : undefined);
+  if (members === undefined) return listOf(schema.type)?.map((type) => ({ ...schema, type })) ?? [schema];
+  return members
+    .flatMap((member) => flatten(root, resolveRef(root, member), [...enclosing, schema]))
+    .flatMap((member) => Object.keys(shared).length === 0 ? [member] : flatten(root, { ...member, ...shared }, []));
+}
+
+function listOf(value: unknown): readonly unknown[] | undefined {
+  return Array.isArray(value) ? value : undefined;
+}
+
+function jsonTypeOf(value: unknown): string {
+  return value === null ? "null" : Array.isArray(value) ? "array" : typeof value;
+}

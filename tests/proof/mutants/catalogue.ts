@@ -1,0 +1,31 @@
+import { type Mutant, mutantsOf } from "./mutant.ts";
+
+const TEST = "tests/core/catalogue/generated_changes.test.ts";
+const STORED = "reads the stored events";
+const READERS = "reads the new events";
+
+/** Changes that the catalogue's comparison would overlook, which the generated schemas must expose. */
+export const catalogueMutants: readonly Mutant[] = [
+  ...mutantsOf("src/catalogue/compare.ts", TEST, [
+    ["the catalogue requires an upgrade", "if (!lacksUpgrade || schema === null) return [];", "return [];", STORED],
+  ]),
+  ...mutantsOf("src/catalogue/compare_constraints.ts", TEST, [
+    ["the catalogue reports a new enum value", "return gained.length > 0 ?", "return false ?", READERS],
+    ["the catalogue notes a relaxed bound", "return isStricter(bound, was, is) ?", "return false ?", READERS],
+    ["the catalogue compares the text of a prefix", "FORMATS_WITH_ARGUMENT.has(now.format)", "false", STORED],
+  ]),
+  ...mutantsOf("src/catalogue/compare_schemas.ts", TEST, [
+    [
+      "the catalogue compares a new optional field with the rule for unnamed fields",
+      "? [] : this.changes(rule, field, path)",
+      "? [] : []",
+      STORED,
+    ],
+    [
+      "the catalogue compares the alternatives that a union keeps",
+      "changes), ...ofKept];",
+      "changes)];",
+      READERS,
+    ],
+  ]),
+];
