@@ -1,3 +1,7 @@
 import { event } from "@owed/outbox";
+import { z } from "zod";
 
-export const OrderPlaced = event<{ id: number; email: string; cents: number }>("orders.placed");
+// The schema lets events.test.ts notice a change that would break the events that are already stored.
+export const OrderPlaced = event("orders.placed", {
+  schema: z.object({ id: z.int(), email: z.string(), cents: z.int() }),
+});

@@ -264,6 +264,26 @@ async function isMonitored(project: Terminal): Promise<void> {
   await server.stop();
 }
 
+async function guardsItsEvents(project: Terminal, runtime: Runtime): Promise<void> {
+  const file = join(project.cwd, "events.ts");
+  const original = readFileSync(file, "utf8");
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(async () => void await project.run("git checkout events.ts catalogue.json"));
+  const [_check, test] = commandsOf("Test", runtime);
+  const runTests = () => project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} events.test.ts 2>&1`);
+
+  writeFileSync(file, original.replace("cents:", "totalCents:"));
+  await assert.rejects(runTests(), /give the event an upgrade and a new version/);
+
+  const [, renamed] = /^```ts[^\n]*\n([^]*?)^```$/m.exec(readText("examples/starter/README.md"))!;
+  writeFileSync(file, renamed!);
+  await assert.rejects(runTests(), /Save a new catalogue/);
+
+  await project.with({ DATABASE_URL: "postgres://127.0.0.1:1/unused" })
+    .run(commandsOf("Change an event", runtime).join("\n"));
+  assert.match(await runTests(), /\b2 pass/);
+}
+
 async function followsEnvFile(project: Terminal): Promise<void> {
   await using dev = await freshDatabase();
   await using prod = await freshDatabase();
@@ -326,11 +346,14 @@ describe("the starter", { concurrency: 2 }, () => {
 
         it("passes its tests without a database server", async () => {
           const output = await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`);
-          assert.match(output, /\b3 pass/);
+          assert.match(output, /\b5 pass/);
           assert.doesNotMatch(output, /owed (error|warn)/);
         });
 
         if (source === "archive") {
+          it("fails its tests for a renamed field until the README's steps are taken", () =>
+            guardsItsEvents(project, runtime));
+
           it("passes the testing guide's example for postgres.js", async () => {
             const [, name, code] = /^```ts file=(\S+)\n([^]*?)^```$/m.exec(readText("docs/guides/testing.md"))!;
             writeFileSync(join(project.cwd, name!), code!);
