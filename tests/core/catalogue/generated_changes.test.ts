@@ -62,7 +62,7 @@ function forChanges(numRuns: number, property: (shape: ObjectShape, pick: Pick) 
     const pick = pickWith(generate);
     if (property(anyObject(pick), pick)) applicable++;
   };
-  fc.assert(fc.property(fc.gen(), run), { seed: SEED, numRuns });
+  fc.assert(fc.property(fc.gen(), run), { seed: SEED, numRuns, unbiased: true });
   assert.ok(applicable > numRuns / 20, `The property applied to only ${applicable} of ${numRuns} changes`);
 }
 
@@ -70,7 +70,7 @@ const differ = (a: ObjectShape, b: ObjectShape) => JSON.stringify(a) !== JSON.st
 
 describe("a generated change to a schema", () => {
   it("passes without an upgrade only if the new declaration reads the stored events", () => {
-    forChanges(1000, (shape, pick) => {
+    forChanges(2000, (shape, pick) => {
       const [before, after] = [release(shape), release(edited(shape, pick), { version: pick(1, 2) })];
       if (!differ(before.shape, after.shape) || check(before, after).broken.length > 0) return false;
       assertReads(after, before);
@@ -79,7 +79,7 @@ describe("a generated change to a schema", () => {
   });
 
   it("passes without a note only if the old declaration reads the new events", () => {
-    forChanges(1000, (shape, pick) => {
+    forChanges(2000, (shape, pick) => {
       const [before, after] = [release(shape), release(edited(shape, pick))];
       const { broken, notes } = check(before, after);
       if (!differ(before.shape, after.shape) || broken.length + notes.length > 0) return false;

@@ -52,7 +52,7 @@ function shapeOfKind(kind: Shape["kind"], pick: Pick, depth: number): Shape {
   const words = () => pick(["x"], ["x", "y"], ["y", "x"], ["x", "y", "z"], ["y", "z"]);
   switch (kind) {
     case "string":
-      return { kind, min: pick(0, 0, 2), max: pick(null, 3, 5), prefix: pick("", "", "p", "q") };
+      return { kind, min: pick(0, 0, 2), max: pick(null, 3, 5), prefix: pick("", "p", "q") };
     case "number": {
       const [isInteger, excludesMin] = [pick(true, false), pick(false, true)];
       return { kind, isInteger, min: pick(null, 0, 1), excludesMin, max: pick(null, 5, 9) };
@@ -80,9 +80,9 @@ function shapeOfKind(kind: Shape["kind"], pick: Pick, depth: number): Shape {
   }
 }
 
-export function anyObject(pick: Pick, depth = 3): ObjectShape {
+export function anyObject(pick: Pick, depth = pick(1, 2, 3)): ObjectShape {
   const fields = FIELD_NAMES.slice(0, pick(1, 2, 3)).map((name) => anyField(name, pick, depth));
-  const rest = pick(false, false, true) ? anyShape(pick, 0) : null;
+  const rest = pick(false, true) ? anyShape(pick, 0) : null;
   return { kind: "object", fields, isStrict: pick(false, false, true), rest };
 }
 
@@ -122,10 +122,11 @@ function edit(shape: Shape, staysObject: boolean, pick: Pick): void {
   };
   const changeOneOption = () => {
     const other = shapeOfKind(shape.kind, pick, 1);
-    const option = pick(...Object.keys(other));
+    const differing = Object.keys(other).filter((key) => Reflect.get(shape, key) !== Reflect.get(other, key));
+    const option = differing.length > 0 ? pick(...differing) : "kind";
     Reflect.set(shape, option, Reflect.get(other, option));
   };
-  const edits = [changeOneOption, changeOneOption, changeOneOption];
+  const edits = Array.from({ length: shape.kind === "object" ? 2 : 6 }, () => changeOneOption);
   if (!staysObject) {
     edits.push(
       () => replaceWith(anyShape(pick, 1)),
