@@ -18,13 +18,15 @@ test("no change to an event breaks its stored events or its readers", () => {
   assert.equal(problems.length, 0, problems.join("\n"));
 });
 
-// The comparison above cannot see an event that has no schema, or whose present version was never saved.
-test("every event has a schema, and is in the catalogue", () => {
+// The comparison above cannot see an event without a schema, nor the loss of a field that was never saved.
+test("every event has a schema, and the catalogue is up to date", () => {
   for (const { name, version, schema } of current.events) {
     assert.ok(schema, `Give ${name} a Zod schema`);
-    assert.ok(
-      saved.events.some((event) => event.name === name && event.version === version),
-      `Save a new catalogue for ${name} once the other test passes: owed catalogue --json > catalogue.json`,
+    const savedEvent = saved.events.find((event) => event.name === name);
+    assert.deepEqual(
+      [savedEvent?.version, savedEvent?.schema],
+      [version, schema],
+      `Save a new catalogue for ${name} once the other test passes; see "Change an event" in the README`,
     );
   }
 });

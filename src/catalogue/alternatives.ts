@@ -1,6 +1,7 @@
 // Validators write the same choice in different ways: `string | null` as a list of types or as `anyOf`, and a set of
 // values as `enum` or as a union of `const`. This file reduces them to one form, so that they compare as equal.
 
+import { isWithinBounds } from "./compare_constraints.ts";
 import { resolveRef } from "./fields.ts";
 import type { JsonSchema } from "./payload_schema.ts";
 
@@ -12,11 +13,16 @@ import type { JsonSchema } from "./payload_schema.ts";
  */
 export function alternativesOf(root: JsonSchema, schema: JsonSchema): JsonSchema[] {
   const members = flatten(root, schema, []);
-  const literals = members.flatMap((member) => "const" in member ? [member.const] : listOf(member.enum) ?? []);
+  const literals = members.flatMap((member) => literalsOf(member).filter((value) => isWithinBounds(value, member)));
   const enums = [...Map.groupBy(literals, jsonTypeOf)].map(([type, values]) =>
-    type === "null" ? { type } : { type, enum: values }
+    type === "null" ? { type } : { type, enum: [...new Set(values)] }
   );
   return [...enums, ...members.filter((member) => !("const" in member || "enum" in member))];
+}
+
+/** The values of a schema's `const` or `enum`; empty if it has neither. */
+export function literalsOf(schema: JsonSchema): readonly unknown[] {
+  return "const" in schema ? [schema.const] : listOf(schema.enum) ?? [];
 }
 
 /** @param enclosing the unions that contain this schema, because a union may list itself */

@@ -27,42 +27,47 @@ export function breakingChanges(before: Catalogue, after: Catalogue): BreakingCh
 
 const KEEP_EVENT = "keep it until its deliveries are settled and no consumer reads it, then save a new catalogue";
 
+/** A new version only makes older readers wait, so stored events and consumers may each need more than that. */
 function changesOfEvent(before: Published, after: Published): BreakingChange[] {
   const [old, now] = [before.event, after.event];
-  const declared = [...changesOfAddress(old, now), ...changesOfPayload(old, now)];
+  const [address, payload] = [changesOfAddress(old, now), changesOfPayload(old, now)];
   const publishing = changesOfPublishing(before, after);
-  if (now.version > old.version) return [...unsolvedByNewVersion(declared, before, after), ...publishing];
-  if (now.version === old.version) return [...declared, ...publishing];
+  if (now.version > old.version) {
+    // Without an earlier schema, a new topic is the only sign that the payload has changed.
+    const forStoredEvents = needingUpgrade(old.schema === null ? address : payload, before, after);
+    const unsolved = forStoredEvents.length > 0
+      ? forStoredEvents
+      : needingAlsoAs([...address, ...payload], before, after);
+    return [...unsolved, ...publishing];
+  }
+  const broken = [...address, ...payload, ...publishing];
+  if (now.version === old.version) return broken;
   const lower = `the version went down from ${old.version} to ${now.version}: one number for two contracts`;
-  return [
-    changeOf(old.name, "change a field's meaning", "", lower, "never lower a version"),
-    ...declared,
-    ...publishing,
-  ];
+  return [changeOf(old.name, "change a field's meaning", "", lower, "never lower a version"), ...broken];
 }
 
-/**
- * A new version makes older readers wait, but does nothing else. Stored events need an `upgrade` if they no longer fit,
- * and consumers need the old version if it had a field or topic that the new one lacks.
- */
-function unsolvedByNewVersion(changes: BreakingChange[], before: Published, after: Published): BreakingChange[] {
-  const { version, schema } = before.event;
-  const addUpgrade = `add an upgrade, which converts the events that are stored as version ${version}`;
-  const lacksUpgrade = !after.event.upgradesOlderRows && readsStoredEvents(after, version);
-  const removals = changes.filter(({ rule }) => rule === "remove a field" || rule === "rename a field");
-  if (removals.length === 0) {
-    // Without an earlier schema, nothing shows that stored events fail the new one.
-    if (!lacksUpgrade || schema === null) return [];
-    return withAdvice(changes.filter(({ rule }) => rule !== "change a field's meaning"), addUpgrade);
-  }
+/** The changes after which stored events no longer fit, if the new version has no `upgrade`. */
+function needingUpgrade(changes: BreakingChange[], before: Published, after: Published): BreakingChange[] {
+  const { version } = before.event;
+  if (after.event.upgradesOlderRows) return [];
+  const advice = `add an upgrade, which converts the events that are stored as version ${version}`;
+  const isRead = readsStoredEvents(after, version);
+  const removals = changes.filter(isRemoval);
   // An event that is not published can only be meant for this application's receivers, present or future.
-  if (lacksUpgrade || (before.publishers.length === 0 && !after.event.upgradesOlderRows)) {
-    return withAdvice(removals, addUpgrade);
-  }
+  if (removals.length > 0) return isRead || before.publishers.length === 0 ? withAdvice(removals, advice) : [];
+  return isRead ? withAdvice(changes.filter(({ rule }) => rule !== "change a field's meaning"), advice) : [];
+}
+
+/** The changes that take a field or topic from consumers, if the old version is no longer published. */
+function needingAlsoAs(changes: BreakingChange[], before: Published, after: Published): BreakingChange[] {
   if (isOldVersionPublished(before, after)) return [];
-  const keepPublishing = `keep publishing version ${version} on its topic with alsoAs, and give the new version ` +
+  const advice = `keep publishing version ${before.event.version} on its topic with alsoAs, and give the new version ` +
     "another topic; or update every consumer first, and then save a new catalogue";
-  return withAdvice(removals, keepPublishing);
+  return withAdvice(changes.filter(isRemoval), advice);
+}
+
+function isRemoval({ rule }: BreakingChange): boolean {
+  return rule === "remove a field" || rule === "rename a field";
 }
 
 /** Whether application code gets stored events of this version: a receiver, or the `from` of another version. */

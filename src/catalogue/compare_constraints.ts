@@ -1,5 +1,6 @@
 // Compares the limits that two schemas put on values of the same type: bounds, patterns and lists of values.
 
+import { isDeepStrictEqual } from "node:util";
 import type { JsonSchema } from "./payload_schema.ts";
 import type { SchemaChange } from "./schema_change.ts";
 
@@ -8,8 +9,9 @@ type Difference = Omit<SchemaChange, "path">;
 /** Lists the limits that differ between two alternatives of the same type. */
 export function compareConstraints(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
   return [
-    ...BOUNDS.flatMap((bound) => compareBounds(bound, old, now)),
-    ...comparePatterns(old, now),
+    // An enum's values are tested one by one instead.
+    ...old.enum === undefined ? BOUNDS.flatMap((bound) => compareBounds(bound, old, now)) : [],
+    ...compareFormats(old, now),
     ...UNORDERED_KEYWORDS.flatMap((keyword) => compareKeyword(keyword, old, now)),
     ...compareValues(old, now),
   ].map((difference) => ({ ...difference, path }));
@@ -46,6 +48,16 @@ function compareBounds(bound: Bound, old: JsonSchema, now: JsonSchema): Differen
   return isStricter(bound, was, is) ? [{ kind: "relaxed", what }] : [];
 }
 
+/** Whether a number, or the length of a string, is within a schema's bounds. True for any other value. */
+export function isWithinBounds(value: unknown, schema: JsonSchema): boolean {
+  if (typeof value !== "number" && typeof value !== "string") return true;
+  const [keywords, size] = typeof value === "number"
+    ? [["minimum", "maximum"], value]
+    : [["minLength", "maxLength"], value.length];
+  return BOUNDS.filter(({ keyword }) => keywords.includes(keyword))
+    .every((bound) => !isStricter(bound, limitOf(bound, schema), { value: size, isExclusive: false }));
+}
+
 /** The limit in force, which is the stricter one if a schema uses both keywords. It is infinite if there is none. */
 function limitOf(bound: Bound, schema: JsonSchema): Limit {
   const { keyword, exclusiveKeyword, direction } = bound;
@@ -65,10 +77,10 @@ function formatLimit({ value, isExclusive }: Limit): string {
 }
 
 /** Limits of which one cannot tell the stricter, so any new or different one counts as tightened. */
-const UNORDERED_KEYWORDS = ["format", "multipleOf", "uniqueItems", "contentEncoding", "not"];
+const UNORDERED_KEYWORDS = ["multipleOf", "uniqueItems", "contentEncoding", "not"];
 
 function compareKeyword(keyword: string, old: JsonSchema, now: JsonSchema): Difference[] {
-  if (JSON.stringify(old[keyword]) === JSON.stringify(now[keyword])) return [];
+  if (isDeepStrictEqual(old[keyword], now[keyword])) return [];
   if (now[keyword] === undefined) return [{ kind: "relaxed", what: `${keyword} is gone` }];
   return [{ kind: "tightened", what: old[keyword] === undefined ? `${keyword} is new` : `${keyword} differs` }];
 }
@@ -76,29 +88,33 @@ function compareKeyword(keyword: string, old: JsonSchema, now: JsonSchema): Diff
 /** Zod's formats whose pattern holds the user's own text, as for `startsWith("ord_")`. */
 const FORMATS_WITH_ARGUMENT: ReadonlySet<unknown> = new Set(["starts_with", "ends_with", "includes"]);
 
-function comparePatterns(old: JsonSchema, now: JsonSchema): Difference[] {
-  const differences = compareKeyword("pattern", old, now);
-  if (differences.length === 0 || now.format === undefined) return differences;
-  // The change of format is reported instead.
-  if (old.format !== now.format) return [];
-  if (FORMATS_WITH_ARGUMENT.has(now.format)) return differences;
-  // A format's pattern changes with its options, but also between the validator's releases.
-  return [{ kind: "uncertain", what: `the pattern of the format "${now.format}" differs` }];
+/** Compares `format` and `pattern` together, because validators describe most formats with both. */
+function compareFormats(old: JsonSchema, now: JsonSchema): Difference[] {
+  const [formats, patterns] = [compareKeyword("format", old, now), compareKeyword("pattern", old, now)];
+  // With or without the format's name, the same pattern accepts the same text.
+  if (now.format === undefined) return now.pattern === undefined && formats.length > 0 ? formats : patterns;
+  if (formats.length > 0) return formats;
+  if (patterns.length === 0 || FORMATS_WITH_ARGUMENT.has(now.format)) return patterns;
+  const what = `the pattern of the format "${now.format}" differs, perhaps only because the validator was updated`;
+  return [{ kind: "uncertain", what }];
 }
 
 function compareValues(old: JsonSchema, now: JsonSchema): Difference[] {
-  const [before, after] = [valuesOf(old), valuesOf(now)];
-  if (after === undefined) {
-    return before === undefined ? [] : [{ kind: "relaxed", what: `it is no longer limited to ${before.join(", ")}` }];
+  const [before, after] = [old.enum, now.enum] as (readonly unknown[] | undefined)[];
+  if (before === undefined) {
+    return after === undefined ? [] : [{ kind: "tightened", what: `only ${list(after)} is left` }];
   }
-  if (before === undefined) return [{ kind: "tightened", what: `only ${after.join(", ")} is left` }];
-  const lost = before.filter((value) => !after.includes(value));
-  if (lost.length > 0) return [{ kind: "tightened", what: `${lost.join(", ")} is no longer allowed` }];
-  const gained = after.filter((value) => !before.includes(value));
-  return gained.length > 0 ? [{ kind: "widened", what: `${gained.join(", ")} is new` }] : [];
+  const lost = before.filter((value) => after === undefined ? !isWithinBounds(value, now) : !includes(after, value));
+  if (lost.length > 0) return [{ kind: "tightened", what: `${list(lost)} is no longer allowed` }];
+  if (after === undefined) return [{ kind: "relaxed", what: `it is no longer limited to ${list(before)}` }];
+  const gained = after.filter((value) => !includes(before, value));
+  return gained.length > 0 ? [{ kind: "widened", what: `${list(gained)} is new` }] : [];
 }
 
-/** The allowed values as JSON strings; undefined if any value of the type is allowed. */
-function valuesOf(schema: JsonSchema): string[] | undefined {
-  return Array.isArray(schema.enum) ? schema.enum.map((value) => JSON.stringify(value)) : undefined;
+function includes(values: readonly unknown[], value: unknown): boolean {
+  return values.includes(value) || values.some((other) => isDeepStrictEqual(other, value));
+}
+
+function list(values: readonly unknown[]): string {
+  return values.map((value) => JSON.stringify(value)).join(", ");
 }

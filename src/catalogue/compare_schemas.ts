@@ -1,8 +1,9 @@
 import { alternativesOf } from "./alternatives.ts";
 import { compareConstraints } from "./compare_constraints.ts";
-import { resolveRef, typeOf } from "./fields.ts";
+import { propertiesOf, resolveRef, typeOf } from "./fields.ts";
+import { type Pair, pairAlternatives, tagsOf } from "./pair_alternatives.ts";
 import type { JsonSchema } from "./payload_schema.ts";
-import { affectsStoredEvents, isBreaking, type SchemaChange } from "./schema_change.ts";
+import { isBreaking, type SchemaChange } from "./schema_change.ts";
 
 /**
  * Lists the changes between two schemas that matter to stored events or to readers with the earlier schema. Differences
@@ -12,56 +13,56 @@ import { affectsStoredEvents, isBreaking, type SchemaChange } from "./schema_cha
  * adding an optional field is not a change.
  */
 export function compareSchemas(before: JsonSchema, after: JsonSchema): SchemaChange[] {
-  return new Comparison(before, after).changes(before, after, "");
+  const changes = new Comparison(before, after).changes(before, after, "");
+  // Several variants of a union often have the same change.
+  return [...new Map(changes.map((change) => [JSON.stringify(change), change])).values()];
+}
+
+/** With empty documents, every `$ref` resolves to "anything". */
+function estimate({ from, to }: Pair): SchemaChange[] {
+  return new Comparison({}, {}).changes(from, to, "");
+}
+
+/** Remembers pairs of schemas. */
+class VisitedPairs {
+  readonly #partners = new Map<JsonSchema, Set<JsonSchema>>();
+
+  /** Adds a pair, and returns whether it is new. */
+  add(old: JsonSchema, now: JsonSchema): boolean {
+    const partners = this.#partners.get(old) ?? new Set();
+    if (partners.has(now)) return false;
+    this.#partners.set(old, partners.add(now));
+    return true;
+  }
 }
 
 class Comparison {
   readonly #before: JsonSchema;
   readonly #after: JsonSchema;
-  /** The pairs being compared, to stop at recursive schemas. */
-  readonly #open: (readonly [unknown, unknown])[] = [];
+  // A part that several `$ref`s name is compared once, and reported at its first path. That also ends recursion.
+  readonly #visitedSchemas = new VisitedPairs();
+  readonly #visitedAlternatives = new VisitedPairs();
 
   constructor(before: JsonSchema, after: JsonSchema) {
     this.#before = before;
     this.#after = after;
   }
 
+  /** Compares two schemas as unions. A schema that is no union has one alternative. */
   changes(before: unknown, after: unknown, path: string): SchemaChange[] {
     const [old, now] = [resolveRef(this.#before, before), resolveRef(this.#after, after)];
-    return this.#unlessOpen(old, now, () => this.#unions(old, now, path));
-  }
-
-  #unlessOpen(old: unknown, now: unknown, compare: () => SchemaChange[]): SchemaChange[] {
-    if (this.#open.some(([a, b]) => a === old && b === now)) return [];
-    this.#open.push([old, now]);
-    try {
-      return compare();
-    } finally {
-      this.#open.pop();
+    if (!this.#visitedSchemas.add(old, now)) return [];
+    const [oldOptions, newOptions] = [alternativesOf(this.#before, old), alternativesOf(this.#after, now)];
+    const { pairs, lost, added } = pairAlternatives(oldOptions, newOptions, estimate);
+    // Visit all the pairs before any of their fields, so that a recursive union is reported at its shortest path.
+    const unvisited = pairs.filter(({ from, to }) => this.#visitedAlternatives.add(from, to));
+    const changes = unvisited.flatMap(({ from, to }) => this.#alternatives(from, to, path));
+    if (lost.length > 0) {
+      changes.push({ kind: "tightened", path, what: `it can no longer be ${describe(this.#before, lost)}` });
+    } else if (added.length > 0) {
+      changes.push({ kind: "widened", path, what: `it can now also be ${describe(this.#after, added)}` });
     }
-  }
-
-  /** Each old alternative needs a new one that accepts its values. A schema that is no union has one alternative. */
-  #unions(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
-    const [before, after] = [alternativesOf(this.#before, old), alternativesOf(this.#after, now)];
-    const pairs = before.flatMap((from) =>
-      after.map((to) => {
-        const compare = (): SchemaChange[] => this.#alternatives(from, to, path);
-        const isWholeSchema = from === old && to === now;
-        return { from, to, changes: isWholeSchema ? compare() : this.#unlessOpen(from, to, compare) };
-      })
-    );
-    const accepting = pairs.filter(({ changes }) => !changes.some(affectsStoredEvents));
-    const lost = before.filter((option) => !accepting.some(({ from }) => from === option));
-    const added = after.filter((option) => !accepting.some(({ to }) => to === option));
-    const ofKept = after.flatMap((option) => mildest(accepting.filter(({ to }) => to === option)));
-    const what = `${typeOf(this.#before, old)} became ${typeOf(this.#after, now)}`;
-    if (lost.length !== added.length) {
-      return [{ kind: lost.length > 0 ? "tightened" : "widened", path, what }, ...ofKept];
-    }
-    // As many were added as lost, so each lost alternative was probably edited.
-    const edited = pairs.filter(({ from, to }) => lost.includes(from) && to === added[lost.indexOf(from)]);
-    return [...edited.flatMap(({ changes }) => changes), ...ofKept];
+    return changes;
   }
 
   #alternatives(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
@@ -70,11 +71,17 @@ class Comparison {
       return [{ kind: "tightened", path, what: `anything was allowed, now ${is}` }];
     }
     if (old.type !== undefined && now.type === undefined) {
-      const isAnything = now.allOf === undefined && now.not === undefined;
-      return [{ kind: isAnything ? "widened" : "tightened", path, what: `${was} became ${is}` }];
+      if ((now.allOf ?? now.not) !== undefined) return [{ kind: "tightened", path, what: `${was} became ${is}` }];
+      return [
+        { kind: "widened", path, what: `${was} became anything` },
+        { kind: "uncertain", path, what: "its new type may be one that JSON Schema cannot describe, such as a Date" },
+      ];
     }
     const gainsFractions = old.type === "integer" && now.type === "number";
-    if (old.type !== now.type && !gainsFractions) return [{ kind: "tightened", path, what: `${was} became ${is}` }];
+    const staysWhole = now.type === "integer" && Array.isArray(old.enum) && old.enum.every(Number.isInteger);
+    if (old.type !== now.type && !gainsFractions && !staysWhole) {
+      return [{ kind: "tightened", path, what: `${was} became ${is}` }];
+    }
     const constraints = compareConstraints(old, now, path);
     if (gainsFractions) {
       return [{ kind: "widened", path, what: `${was} became ${is}` }, ...constraints.filter(isBreaking)];
@@ -114,23 +121,20 @@ class Comparison {
           : { kind: "renamed", path: here, what: `it is gone, and ${renamedTo} of the same type is new` },
       );
     }
-    // A record with fixed keys requires fields that are not among its properties.
-    for (const name of requiredOf(now).filter((name) => !Object.hasOwn(before, name) && !requires(old, name))) {
-      changes.push({ kind: "required", path: pathOfField(path, name), what: "it is new and required" });
-    }
-    for (const name of requiredOf(old).filter((name) => !Object.hasOwn(before, name) && !requires(now, name))) {
-      changes.push({ kind: "relaxed", path: pathOfField(path, name), what: "it is optional now" });
-    }
-    for (const name of added.filter((name) => !requires(now, name))) {
-      changes.push(...this.#newOptionalField(old, after[name], pathOfField(path, name)));
+    for (const name of added) {
+      const here = pathOfField(path, name);
+      if (!requires(now, name)) changes.push(...this.#newOptionalField(old, after[name], here));
+      else if (!requires(old, name)) changes.push({ kind: "required", path: here, what: "it is new and required" });
     }
     return changes;
   }
 
   /** Such a field matters only if the earlier schema had a rule for the fields that it did not name. */
   #newOptionalField({ additionalProperties: rule }: JsonSchema, field: unknown, path: string): SchemaChange[] {
+    if (rule === undefined) return [];
     if (rule === false) return [{ kind: "relaxed", path, what: "it is new, and the earlier schema was strict" }];
-    return Object.keys(resolveRef(this.#before, rule)).length === 0 ? [] : this.changes(rule, field, path);
+    if (Object.keys(resolveRef(this.#before, rule)).length > 0) return this.changes(rule, field, path);
+    return [{ kind: "uncertain", path, what: "it is new, and the earlier schema allowed any value under that name" }];
   }
 
   /** Compares what records and strict objects say about the fields that they do not name. */
@@ -140,6 +144,7 @@ class Comparison {
     const patterns = Object.keys({ ...oldPatterns, ...newPatterns });
     const hasKeyRule = (old.propertyNames ?? now.propertyNames) !== undefined;
     return [
+      ...compareRequiredKeys(old, now, path),
       ...this.#extras(old.additionalProperties, now.additionalProperties, path, "fields that are not named"),
       ...patterns.flatMap((pattern) => this.changes(oldPatterns[pattern], newPatterns[pattern], here)),
       ...hasKeyRule ? this.changes(old.propertyNames ?? ANY_KEY, now.propertyNames ?? ANY_KEY, here) : [],
@@ -178,18 +183,33 @@ class Comparison {
 
 const ANY_KEY: JsonSchema = { type: "string" };
 
-/** The changes of the pair that differs least, preferring one without breaking changes. Empty if there is no pair. */
-function mildest(pairs: readonly { readonly changes: SchemaChange[] }[]): SchemaChange[] {
-  const lists = pairs.map(({ changes }) => changes).toSorted((a, b) => a.length - b.length);
-  return lists.find((changes) => !changes.some(isBreaking)) ?? lists[0] ?? [];
+/** A record with fixed keys lists them as required although they are not among its properties. */
+function compareRequiredKeys(old: JsonSchema, now: JsonSchema, path: string): SchemaChange[] {
+  const isUnnamed = (name: string): boolean => [old, now].every((one) => !Object.hasOwn(propertiesOf(one), name));
+  const gained = requiredOf(now).filter((name) => isUnnamed(name) && !requires(old, name));
+  const lost = requiredOf(old).filter((name) => isUnnamed(name) && !requires(now, name));
+  // Zod 4.2 omits `required` from such a record, which then looks like a partial one.
+  const mayBeOmitted = old.required === undefined && Object(old.propertyNames).enum !== undefined;
+  const change = mayBeOmitted
+    ? { kind: "uncertain", what: "the key is required now, perhaps only because the validator was updated" } as const
+    : { kind: "required", what: "it is new and required" } as const;
+  return [
+    ...gained.map((name) => ({ ...change, path: pathOfField(path, name) })),
+    ...lost.map((name) => ({ kind: "relaxed", path: pathOfField(path, name), what: "it is optional now" } as const)),
+  ];
+}
+
+/** Names alternatives by their types, and a variant also by its first tag. */
+function describe(root: JsonSchema, alternatives: readonly JsonSchema[]): string {
+  return alternatives.map((alternative) => {
+    const [[tag, values] = []] = tagsOf(alternative);
+    const type = typeOf(root, alternative);
+    return tag === undefined ? type : `${type} with ${tag} ${typeOf(root, { enum: values })}`;
+  }).join(" or ");
 }
 
 function pathOfField(path: string, name: string): string {
   return path === "" ? name : `${path}.${name}`;
-}
-
-function propertiesOf(schema: JsonSchema): Record<string, unknown> {
-  return (schema.properties ?? {}) as Record<string, unknown>;
 }
 
 function requiredOf({ required }: JsonSchema): readonly string[] {

@@ -4,6 +4,7 @@
 import type { Catalogue, CataloguedEvent, CataloguedVersion } from "./catalogue.ts";
 import { publishedOf } from "./compare_publishing.ts";
 import { compareSchemas } from "./compare_schemas.ts";
+import { isBreaking } from "./schema_change.ts";
 
 /** A version of an event: the one that is fired, or one that `alsoAs` publishes. */
 type Version = Pick<CataloguedVersion, "version" | "schema" | "validator">;
@@ -18,7 +19,7 @@ export function comparisonNotes(before: Catalogue, after: Catalogue): string[] {
     const ofSchemas = versionsOf(after, now).flatMap((version) =>
       schemaNotes(now.name, oldVersions.find((other) => other.version === version.version), version)
     );
-    return [...now.version > old.version ? [newVersionNote(old, now)] : [], ...ofSchemas];
+    return [...versionNotes(old, now), ...ofSchemas];
   });
   return [...new Set([...skippedEventNotes(after), ...ofEvents])];
 }
@@ -44,27 +45,39 @@ function skippedEventNotes(catalogue: Catalogue): string[] {
 function reasonForSkipping({ validator }: Version): string {
   if (validator === null) return "no schema is declared. Add one from Zod or ArkType";
   if (validator === "valibot") {
-    return "Valibot gave no JSON Schema. Wrap the schema in toStandardJsonSchema() of @valibot/to-json-schema, which " +
-      "cannot convert custom checks";
+    return "Valibot gave no JSON Schema. Wrap the schema in toStandardJsonSchema() of @valibot/to-json-schema, remove " +
+      "what that cannot convert, such as check() or trim()";
   }
-  return `${validator} gave no JSON Schema. Use a schema that implements Standard JSON Schema, as those of Zod 4 do`;
+  return `${validator} gave no JSON Schema. Use a schema that implements Standard JSON Schema, as Zod 4.2 and later do`;
 }
 
-function newVersionNote(old: CataloguedEvent, now: CataloguedEvent): string {
-  const readersFirst = `${now.name} has the new version ${now.version}: deploy its readers first`;
-  if (now.upgradesOlderRows) {
-    return `${readersFirst}, and test that its upgrade converts version ${old.version}, which this check does not run`;
+function versionNotes(old: CataloguedEvent, now: CataloguedEvent): string[] {
+  const { name, version, upgradesOlderRows } = now;
+  if (version <= old.version) {
+    const hasLostUpgrade = old.upgradesOlderRows && !upgradesOlderRows;
+    return hasLostUpgrade ? [`${name} has lost its upgrade: keep it while events of older versions are stored`] : [];
   }
-  if (old.schema !== null && now.schema !== null) return readersFirst;
-  return `${readersFirst}, and add an upgrade unless the events stored as version ${old.version} still fit`;
+  const readersFirst = `${name} has the new version ${version}: deploy its readers first`;
+  if (upgradesOlderRows) {
+    return [
+      `${readersFirst}, and test that its upgrade converts version ${old.version}, which this check does not run`,
+    ];
+  }
+  const isCertain = old.schema !== null && now.schema !== null &&
+    !compareSchemas(old.schema, now.schema).some(({ kind }) => kind === "uncertain");
+  if (isCertain) return [readersFirst];
+  return [`${readersFirst}, and add an upgrade unless the events stored as version ${old.version} still fit`];
 }
 
 function schemaNotes(name: string, old: Version | undefined, now: Version): string[] {
   if (!old?.schema || !now.schema) return [];
-  return compareSchemas(old.schema, now.schema).flatMap(({ kind, path, what }) => {
+  const changes = compareSchemas(old.schema, now.schema);
+  const reportedPaths = new Set(changes.filter(isBreaking).map(({ path }) => path));
+  return changes.filter(({ path }) => !reportedPaths.has(path)).map(({ kind, path, what }) => {
     const change = `${name}${path === "" ? "" : ` ${path}`}: ${what}`;
-    if (kind === "relaxed") return `${change}. The earlier schema rejects such values, so deploy its readers first`;
-    if (kind !== "uncertain") return [];
-    return `${change}. Unless you only updated the validator, give the event an upgrade and a new version`;
+    return kind === "relaxed"
+      ? `${change}. The earlier schema rejects such values, so deploy its readers first`
+      : `could not check ${change}. If stored events no longer fit, give the event an upgrade and a new version; ` +
+        "if it accepts more, deploy its readers first";
   });
 }

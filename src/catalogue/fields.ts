@@ -21,7 +21,7 @@ function collectFields(root: JsonSchema, part: unknown, path: string, open: Read
   if (open.has(schema)) return [];
   const inner = new Set([...open, schema]);
   const required = Array.isArray(schema.required) ? schema.required : [];
-  const fields = Object.entries((schema.properties ?? {}) as Record<string, unknown>).flatMap(([name, value]) => {
+  const fields = Object.entries(propertiesOf(schema)).flatMap(([name, value]) => {
     const here = path === "" ? name : `${path}.${name}`;
     const field = { path: here, type: typeOf(root, value), required: required.includes(name) };
     return [field, ...collectFields(root, value, here, inner)];
@@ -32,6 +32,11 @@ function collectFields(root: JsonSchema, part: unknown, path: string, open: Read
     collectFields(root, one, path, inner)
   );
   return [...fields, ...items, ...parts, ...mergeUnionFields(options)];
+}
+
+/** An object's named fields, with their schemas. */
+export function propertiesOf(schema: JsonSchema): Record<string, unknown> {
+  return (schema.properties ?? {}) as Record<string, unknown>;
 }
 
 function listOf(parts: unknown): readonly unknown[] {

@@ -14,7 +14,7 @@ export type SchemaChangeKind =
   | "widened"
   /** A limit was lifted. Readers' code is unaffected, but a copy of the earlier schema rejects the new values. */
   | "relaxed"
-  /** The JSON Schema differs, perhaps only because the validator was updated. */
+  /** The JSON Schema differs, but does not show whether stored events still fit. */
   | "uncertain";
 
 /** A change within a payload. */

@@ -84,7 +84,7 @@ describe("breaking change detection", () => {
       [z.tuple([z.string()]), z.tuple([z.int()])],
       [z.string().startsWith("ord_"), z.string().startsWith("order_")],
       [z.number().min(0), z.number().positive()],
-      [z.string(), z.string().max(5).nullable()],
+      [z.enum(["a", "bb"]), z.string().min(2)],
       [z.looseRecord(z.string().regex(/^n/), z.number()), z.looseRecord(z.string().regex(/^n/), z.string())],
       [z.string().min(1).and(z.string().max(9)), z.string().min(1).and(z.string().max(5))],
     ];
@@ -97,6 +97,9 @@ describe("breaking change detection", () => {
   it("accepts relaxed constraints on the same type", () => {
     const cases: [z.ZodType, z.ZodType][] = [
       [z.number().positive(), z.number().min(0)],
+      [z.literal([1, 2]), z.int().min(1)],
+      [z.enum(["a", "b"]), z.string().min(1)],
+      [z.literal("a"), z.union([z.literal("a"), z.string()])],
       [z.literal("a"), z.string()],
       [z.string().max(5), z.string().max(6)],
       [z.string().max(5), z.string()],
@@ -154,6 +157,49 @@ describe("breaking change detection", () => {
     assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([b, a]))), []);
     assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([a, b.omit({ s: true })]))), ["remove a field: at.s"]);
     assert.deepEqual(schemas(at(z.union([a, b])), at(z.union([a]))), ["tighten a type: at"]);
+  });
+
+  it("reports a narrowed type that also gains null", () => {
+    assert.deepEqual(schemas(z.object({ at: z.string() }), z.object({ at: z.string().max(5).nullable() })), [
+      "tighten a type: at",
+      "change a field's meaning: at",
+    ]);
+  });
+
+  it("matches variants by their tags, and names a new one", () => {
+    const variant = (kind: string, field: string) => z.object({ kind: z.literal(kind), [field]: z.int() });
+    const before = z.discriminatedUnion("kind", [variant("card", "x"), variant("invoice", "n")]);
+    const after = z.discriminatedUnion("kind", [variant("wallet", "x"), variant("card", "y"), variant("invoice", "n")]);
+    const changes = compareCatalogues(catalogueWith({ schema: before }), catalogueWith({ schema: after }));
+    assert.deepEqual(changes.map(({ path, what }) => `${path}: ${what}`), [
+      "x: it is gone, and y of the same type is new",
+      "y: it is new and required",
+      ': it can now also be object with kind "wallet"',
+    ]);
+  });
+
+  it("reports only the new tags of variants that were merged", () => {
+    const tagged = (...kinds: string[]) => z.object({ kind: z.enum(kinds), n: z.int() });
+    const before = z.discriminatedUnion("kind", [tagged("a"), tagged("b")]);
+    assert.deepEqual(schemas(before, tagged("a", "b")), []);
+    assert.deepEqual(schemas(before, tagged("a", "b", "c")), ["change a field's meaning: kind"]);
+  });
+
+  it("reports each change once in a recursive union of many variants", () => {
+    const steps = (first: z.ZodType): z.ZodType => {
+      const variants = Array.from({ length: 20 }, (_, index) =>
+        z.object({
+          kind: z.literal(index),
+          value: index === 0 ? first : z.string(),
+          get next() {
+            return step.nullable();
+          },
+        }));
+      const step: z.ZodType = z.union(variants);
+      return step;
+    };
+    assert.deepEqual(schemas(steps(z.string()), steps(z.string())), []);
+    assert.deepEqual(schemas(steps(z.string()), steps(z.int())), ["tighten a type: value"]);
   });
 
   it("handles recursive schemas", () => {

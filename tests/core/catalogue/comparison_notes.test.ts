@@ -38,9 +38,9 @@ describe("the notes on a comparison that passes", () => {
       "did not check the fields of orders.paid, orders.placed: no schema is declared. Add one from Zod or ArkType, and " +
       "save a new catalogue",
       "did not check the fields of orders.shipped: Valibot gave no JSON Schema. Wrap the schema in " +
-      "toStandardJsonSchema() of @valibot/to-json-schema, which cannot convert custom checks, and save a new catalogue",
+      "toStandardJsonSchema() of @valibot/to-json-schema, remove what that cannot convert, such as check() or trim(), and save a new catalogue",
       "did not check the fields of orders.viewed: custom gave no JSON Schema. Use a schema that implements Standard " +
-      "JSON Schema, as those of Zod 4 do, and save a new catalogue",
+      "JSON Schema, as Zod 4.2 and later do, and save a new catalogue",
     ]);
   });
 
@@ -79,10 +79,25 @@ describe("the notes on a comparison that passes", () => {
     }
   });
 
-  it("name a format whose pattern differs", () => {
-    assert.deepEqual(notesOfPassing(withField(z.uuid()), withField(z.uuidv4())), [
-      'orders.placed at: the pattern of the format "uuid" differs. Unless you only updated the validator, give the ' +
-      "event an upgrade and a new version",
+  it("name a difference that may or may not affect stored events", () => {
+    const keys = z.enum(["a"]);
+    const cases: [z.ZodType, z.ZodType, RegExp][] = [
+      [z.uuid(), z.uuidv4(), /at: the pattern of the format "uuid" differs/],
+      [z.looseObject({}), z.looseObject({ n: z.int().optional() }), /at\.n: .* allowed any value under that name/],
+      [z.partialRecord(keys, z.int()), z.record(keys, z.int()), /at\.a: the key is required now/],
+    ];
+    for (const [before, after, change] of cases) {
+      const notes = notesOfPassing(withField(before), withField(after)).join("\n");
+      assert.match(notes, /^could not check orders\.placed .* give the event an upgrade and a new version; .*first$/);
+      assert.match(notes, change);
+      assert.match(notesOfPassing(withField(before), withField(after, { version: 2 }))[0]!, /add an upgrade unless/);
+    }
+  });
+
+  it("name an upgrade that was removed", () => {
+    const before = withField(z.int(), { version: 2, upgrade: () => ({ at: 1 }) });
+    assert.deepEqual(notesOfPassing(before, withField(z.int(), { version: 2 })), [
+      "orders.placed has lost its upgrade: keep it while events of older versions are stored",
     ]);
   });
 

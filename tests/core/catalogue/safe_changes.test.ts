@@ -158,6 +158,22 @@ describe("a new event version", () => {
     assert.deepEqual(found(transition, next({ upgrade })), []);
   });
 
+  it("needs no upgrade to publish a new enum value on another topic", () => {
+    const next = orders({ ...fields, status: z.enum(["open", "paid", "void"]) }, 2, { topic: "order.placed.v2" });
+    const old = orders(fields, 1, { topic: "order.placed" });
+    const heard = (one: AnyEventDefinition, options?: PublishOptions) =>
+      listed([publish(broker, one, options), receiver(one, "stock", () => {})]);
+    assert.deepEqual(found(heard(old), heard(next, { alsoAs: [{ event: old, from: (order) => order }] })), []);
+  });
+
+  it("needs upgrade if it moves to another topic without a schema to show that the payload is unchanged", () => {
+    const [old, next] = [event("order.placed", { topic: "a" }), event("order.placed", { version: 2, topic: "b" })];
+    const heard = (one: AnyEventDefinition, options?: PublishOptions) =>
+      listed([publish(broker, one, options), receiver(one, "stock", () => {})]);
+    const [change] = compareCatalogues(heard(old), heard(next, { alsoAs: [{ event: old, from: (order) => order }] }));
+    assert.match(change!.instead, /^add an upgrade/);
+  });
+
   it("says which of upgrade and alsoAs a rename still lacks", () => {
     const heard = (one: AnyEventDefinition) => listed([publish(broker, one), receiver(one, "stock", () => {})]);
     const advice = (more: object) =>

@@ -7,7 +7,7 @@ const READERS = "reads the new events";
 /** Changes that the catalogue's comparison would overlook, which the generated schemas must expose. */
 export const catalogueMutants: readonly Mutant[] = [
   ...mutantsOf("src/catalogue/compare.ts", TEST, [
-    ["the catalogue requires an upgrade", "if (!lacksUpgrade || schema === null) return [];", "return [];", STORED],
+    ["the catalogue requires an upgrade", "return isRead ? withAdvice(", "return false ? withAdvice(", STORED],
   ]),
   ...mutantsOf("src/catalogue/compare_constraints.ts", TEST, [
     ["the catalogue reports a new enum value", "return gained.length > 0 ?", "return false ?", READERS],
@@ -17,15 +17,11 @@ export const catalogueMutants: readonly Mutant[] = [
   ...mutantsOf("src/catalogue/compare_schemas.ts", TEST, [
     [
       "the catalogue compares a new optional field with the rule for unnamed fields",
-      "? [] : this.changes(rule, field, path)",
-      "? [] : []",
+      "return this.changes(rule, field, path);",
+      "return [];",
       STORED,
     ],
-    [
-      "the catalogue compares the alternatives that a union keeps",
-      "changes), ...ofKept];",
-      "changes)];",
-      READERS,
-    ],
+    ["the catalogue reports a lost alternative", "if (lost.length > 0) {", "if (false) {", STORED],
+    ["the catalogue reports an added alternative", "if (added.length > 0) {", "if (false) {", READERS],
   ]),
 ];
