@@ -10,23 +10,18 @@ process.env.DATABASE_URL ??= "postgres://127.0.0.1/unused";
 const { outbox } = await import("./outbox.ts");
 
 const current = catalogue(outbox);
-const saved: Catalogue = JSON.parse(readFileSync(`${import.meta.dirname}/catalogue.json`, "utf8"));
+const file = readFileSync(`${import.meta.dirname}/catalogue.json`);
+// A redirection in Windows PowerShell writes UTF-16.
+const saved: Catalogue = JSON.parse(new TextDecoder(file[0] === 0xff ? "utf-16le" : "utf-8").decode(file));
 
 test("no change to an event breaks its stored events or its readers", () => {
   const problems = compareCatalogues(saved, current)
-    .map(({ event, path, what, instead }) => `${event} ${path}: ${what}; ${instead}`);
+    .map(({ event, path, what, instead }) => `${path ? `${event} ${path}` : event}: ${what}; ${instead}`);
   assert.equal(problems.length, 0, problems.join("\n"));
 });
 
-// The comparison above cannot see an event without a schema, nor the loss of a field that was never saved.
+// The comparison above sees no fields without a schema, and no field or publisher that was never saved.
 test("every event has a schema, and the catalogue is up to date", () => {
-  for (const { name, version, schema } of current.events) {
-    assert.ok(schema, `Give ${name} a Zod schema`);
-    const savedEvent = saved.events.find((event) => event.name === name);
-    assert.deepEqual(
-      [savedEvent?.version, savedEvent?.schema],
-      [version, schema],
-      `Save a new catalogue for ${name} once the other test passes; see "Change an event" in the README`,
-    );
-  }
+  for (const { name, schema } of current.events) assert.ok(schema, `Give ${name} a schema that yields JSON Schema`);
+  assert.deepEqual(saved, current, 'Save a new catalogue, as "Change an event" in the README says');
 });

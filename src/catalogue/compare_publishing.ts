@@ -86,7 +86,7 @@ function changesOfVersions(before: Published, after: Published): BreakingChange[
           `version ${old.version} is no longer published to "${old.broker}" under topic "${old.topic}"`,
           `stop reading it, confirm that no consumer does (${
             owedCommand("catalogue", "--seen")
-          }), then stop publishing it`,
+          }) on each consumer's database, then stop publishing it and save a new catalogue`,
         )
         : changeOf(name, "rename a field", "", `its topic "${old.topic}" is now "${elsewhere.topic}"`, BOTH_TOPICS),
     );

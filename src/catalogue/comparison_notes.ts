@@ -19,7 +19,8 @@ export function comparisonNotes(before: Catalogue, after: Catalogue): string[] {
     const ofSchemas = versionsOf(after, now).flatMap((version) =>
       schemaNotes(now.name, oldVersions.find((other) => other.version === version.version), version)
     );
-    return [...versionNotes(old, now), ...ofSchemas];
+    const keepsOldVersion = versionsOf(after, now).some(({ version }) => version === old.version);
+    return [...versionNotes(old, now, keepsOldVersion), ...ofSchemas];
   });
   return [...new Set([...skippedEventNotes(after), ...ofEvents])];
 }
@@ -51,22 +52,26 @@ function reasonForSkipping({ validator }: Version): string {
   return `${validator} gave no JSON Schema. Use a schema that implements Standard JSON Schema, as Zod 4.2 and later do`;
 }
 
-function versionNotes(old: CataloguedEvent, now: CataloguedEvent): string[] {
+/** @param keepsOldVersion whether `alsoAs` still publishes the old version, so that consumers need not change first */
+function versionNotes(old: CataloguedEvent, now: CataloguedEvent, keepsOldVersion: boolean): string[] {
   const { name, version, upgradesOlderRows } = now;
   if (version <= old.version) {
     const hasLostUpgrade = old.upgradesOlderRows && !upgradesOlderRows;
     return hasLostUpgrade ? [`${name} has lost its upgrade: keep it while events of older versions are stored`] : [];
   }
-  const readersFirst = `${name} has the new version ${version}: deploy its readers first`;
+  const steps = keepsOldVersion
+    ? ["deploy every relay before anything fires it", "test that the from of alsoAs converts every new value"]
+    : ["deploy its readers first"];
   if (upgradesOlderRows) {
-    return [
-      `${readersFirst}, and test that its upgrade converts version ${old.version}, which this check does not run`,
-    ];
+    steps.push(`test that its upgrade converts version ${old.version}, which this check does not run`);
+  } else if (!isFullyCompared(old, now)) {
+    steps.push(`add an upgrade unless the events stored as version ${old.version} still fit`);
   }
-  const isCertain = old.schema !== null && now.schema !== null &&
-    !compareSchemas(old.schema, now.schema).some(({ kind }) => kind === "uncertain");
-  if (isCertain) return [readersFirst];
-  return [`${readersFirst}, and add an upgrade unless the events stored as version ${old.version} still fit`];
+  return [`${name} has the new version ${version}: ${steps.join(", and ")}`];
+}
+
+function isFullyCompared({ schema: before }: Version, { schema: after }: Version): boolean {
+  return before !== null && after !== null && !compareSchemas(before, after).some(({ kind }) => kind === "uncertain");
 }
 
 function schemaNotes(name: string, old: Version | undefined, now: Version): string[] {

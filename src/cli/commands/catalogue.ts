@@ -114,7 +114,10 @@ async function readCatalogue(file: string, byShell: string): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch {
-    throw new UsageError(`Cannot compare with ${file}: it is not valid JSON; write it with "${byShell}"`);
+    throw new UsageError(
+      `Cannot compare with ${file}: it is not valid JSON; restore it from version control, or check out the ` +
+        `last release and write it with "${byShell}"`,
+    );
   }
 }
 

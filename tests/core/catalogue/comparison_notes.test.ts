@@ -101,6 +101,18 @@ describe("the notes on a comparison that passes", () => {
     ]);
   });
 
+  it("ask for relays first if alsoAs keeps the old version for its consumers", () => {
+    const V1 = event("orders.placed", { schema: z.enum(["a"]) });
+    const V2 = event("orders.placed", { version: 2, topic: "orders.placed.v2", schema: z.enum(["a", "b"]) });
+    const broker = inProcessBroker();
+    const [before, after] = [publish(broker, V1), publish(broker, V2, { alsoAs: [{ event: V1, from: () => "a" }] })]
+      .map((publisher) => catalogueOf(buildRegistry([publisher], [])));
+    assert.deepEqual(notesOfPassing(before!, after!), [
+      "orders.placed has the new version 2: deploy every relay before anything fires it, and test that the from of " +
+      "alsoAs converts every new value",
+    ]);
+  });
+
   it("say what a new version still needs", () => {
     const readersFirst = "orders.placed has the new version 2: deploy its readers first";
     const before = withField(z.enum(["a"]));
