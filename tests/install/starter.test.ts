@@ -266,13 +266,14 @@ async function isMonitored(project: Terminal): Promise<void> {
 
 async function guardsItsEvents(project: Terminal, runtime: Runtime): Promise<void> {
   const file = join(project.cwd, "events.ts");
-  const original = readFileSync(file, "utf8");
   await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(async () => void await project.run("git checkout events.ts catalogue.json"));
+  cleanup.defer(async () => void await project.run("git checkout events.ts points.ts catalogue.json"));
   const [_check, test] = commandsOf("Test", runtime);
   const runTests = () => project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} events.test.ts 2>&1`);
 
-  writeFileSync(file, original.replace("cents:", "totalCents:"));
+  for (const path of [file, join(project.cwd, "points.ts")]) {
+    writeFileSync(path, readFileSync(path, "utf8").replaceAll("cents", "totalCents"));
+  }
   await assert.rejects(runTests(), /give the event an upgrade and a new version/);
 
   const [, renamed] = /^```ts[^\n]*\n([^]*?)^```$/m.exec(readText("examples/starter/README.md"))!;
