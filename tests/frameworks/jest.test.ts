@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 import { readText } from "../support/source_files.ts";
 import { run } from "../install/project.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { node22Path } from "../support/node.ts";
-import { guideFiles, installApplication } from "./application.ts";
+import { guideFiles, installApplication, writeFiles } from "./application.ts";
 import { FAKE_TIMERS_TEST } from "./fake_timers.ts";
 
 const entryPoints = Object.keys(JSON.parse(readText("deno.json")).exports).filter((entry) => entry !== "./relay");
@@ -46,7 +48,6 @@ const cwd = await installApplication(
   {
     ...guideFiles("Jest"),
     "package.json": "{}",
-    "tsconfig.json": '{ "compilerOptions": { "module": "nodenext", "target": "es2023", "isolatedModules": true } }',
     "orders.test.ts": FAKE_TIMERS_TEST.replace("vitest", "@jest/globals").replace(
       /\bvi\b/g,
       "jest",
@@ -54,6 +55,7 @@ const cwd = await installApplication(
     "sandbox.test.js": SANDBOX_TESTS,
   },
 );
+const TSCONFIG = '{ "compilerOptions": { "module": "nodenext", "target": "es2023", "isolatedModules": true } }';
 
 const JEST = ["node_modules/.bin/jest", "--json", "--runInBand", "--cacheDirectory=.cache"];
 const COMMANDS = {
@@ -62,10 +64,19 @@ const COMMANDS = {
   "loads the package as it is": ["NODE_OPTIONS=--experimental-vm-modules", ...JEST, '--config={"preset":"ts-jest"}'],
 };
 
+async function passedTests(command: readonly string[]): Promise<number> {
+  await using database = await freshDatabase();
+  return JSON.parse(await run(cwd, "env", `DATABASE_URL=${database.url}`, ...command)).numPassedTests;
+}
+
 for (const [name, command] of Object.entries(COMMANDS)) {
   it(`Jest ${name}`, async () => {
-    await using database = await freshDatabase();
-    const report = JSON.parse(await run(cwd, "env", `DATABASE_URL=${database.url}`, ...command));
-    assert.equal(report.numPassedTests, 5);
+    writeFiles(cwd, { "tsconfig.json": TSCONFIG });
+    assert.equal(await passedTests(command), 5);
   });
 }
+
+it("Jest compiles the package in a project without a tsconfig.json", async () => {
+  rmSync(join(cwd, "tsconfig.json"), { force: true });
+  assert.equal(await passedTests(["node", ...JEST]), 5);
+});
