@@ -72,13 +72,8 @@ export class UrlSource<Tx> {
   }
 
   async #createFactory(probesTls: boolean): Promise<Factory<Tx>> {
-    const config = this.#config.options;
-    // Receivers get this driver's transactions, and version 4 writes dates differently. So the default stays version 3
-    // unless that cannot honour the string: it has no authentication requirements, and retries forever when all of
-    // several hosts are down.
-    const driver = this.#driver ??
-      await importDriver<Tx>(restrictsAuth(config) || config.host.length > 1, this.#origin);
-    let { ssl } = config;
+    const driver = this.#driver ?? await this.#importDriver();
+    let { ssl } = this.#config.options;
     const connect = (pool: PoolOptions): PostgresJsClient<Tx> => {
       const client = this.#createClient(driver, pool, ssl);
       // A package manager's override can replace the alias with version 3.
@@ -92,6 +87,30 @@ export class UrlSource<Tx> {
     }
     securedFactories.add(connect);
     return connect;
+  }
+
+  /**
+   * Receivers get this driver's transactions, and version 4 writes dates differently. So the default stays version 3
+   * unless that cannot honour the string: it has no authentication requirements, and retries forever when all of
+   * several hosts are down.
+   */
+  async #importDriver(): Promise<Driver<Tx>> {
+    const { options } = this.#config;
+    if (!restrictsAuth(options) && options.host.length <= 1) return await importPostgres(this.#origin);
+    try {
+      return (await import("postgres4")).default as unknown as Driver<Tx>;
+    } catch (cause) {
+      // A Deno project removes the alias. There, `postgres` is the application's own, which may be version 4.
+      const driver = await importPostgres<Tx>(this.#origin).catch(() => undefined);
+      if (driver !== undefined && isDriverOfVersion4(driver)) return driver;
+      const setting = restrictsAuth(options) ? "channel_binding or require_auth" : "several hosts";
+      throw new Error(
+        `Cannot connect with ${this.#origin.name}: a URL with ${setting} needs postgres.js 4, which does not load. ` +
+          "Under Deno, import version 4 as postgres in deno.json, or see docs/installation.md#postgresjs-under-deno; " +
+          "elsewhere, install postgres4@npm:postgres@4",
+        { cause },
+      );
+    }
   }
 
   #createClient(
@@ -131,14 +150,20 @@ function restrictsAuth({ channel_binding, require_auth }: ConnectionConfig["opti
   return channel_binding === "require" || require_auth !== undefined;
 }
 
-async function importDriver<Tx>(needsVersion4: boolean, origin: UrlOrigin): Promise<Driver<Tx>> {
+async function importPostgres<Tx>(origin: UrlOrigin): Promise<Driver<Tx>> {
   // Bundlers include an import with a literal name, and tolerate a missing package inside `try`.
   try {
-    return (needsVersion4 ? await import("postgres4") : await import("postgres")).default as unknown as Driver<Tx>;
+    return (await import("postgres")).default as unknown as Driver<Tx>;
   } catch (cause) {
-    const driver = needsVersion4 ? "postgres4@npm:postgres@4" : "postgres";
-    throw new Error(`Cannot connect with ${origin.name}: postgres.js does not load; install ${driver}`, { cause });
+    throw new Error(`Cannot connect with ${origin.name}: postgres.js does not load; install postgres`, { cause });
   }
+}
+
+/** Only a client shows its version. This one is ended before it connects. */
+function isDriverOfVersion4<Tx>(driver: Driver<Tx>): boolean {
+  const client = driver("postgres:///", { max: 1 });
+  client.end().catch(() => {});
+  return isVersion4(client);
 }
 
 /**
