@@ -67,7 +67,12 @@ export function drizzleAdapter<Trx>(db: DrizzleDatabase<Trx>): OrmAdapter<Trx, u
     join: joinDrizzle,
     transaction(handle, work) {
       const client = wrapClient(handle, session.client);
-      if (!client) throw new TypeError("Cannot use Drizzle on this storage: create the storage from db.$client");
+      if (!client) {
+        throw new TypeError(
+          "Cannot use Drizzle on this storage: create the storage from db.$client, or before Drizzle 0.34 from the " +
+            "client that you gave drizzle()",
+        );
+      }
       return Object.create(session, { client: { value: client } }).transaction(work);
     },
   };

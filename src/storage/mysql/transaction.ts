@@ -1,5 +1,6 @@
 import { QueryHandle } from "../shared/query_handle.ts";
 import type { Fence } from "../settlement.ts";
+import { OTHER_ORMS } from "../shared/orm_advice.ts";
 import type { StorageTransaction } from "../transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { type DriverConnection, driverConnectionOf } from "./drivers/mysql2.ts";
@@ -299,5 +300,8 @@ export interface MysqlSavepoint<Tx> {
 function requireConnection(value: unknown): DriverConnection {
   const connection = driverConnectionOf(value);
   if (connection !== undefined) return connection;
-  throw new TypeError("Cannot join this value: expected a mysql2 connection on which a transaction has begun");
+  throw new TypeError(
+    "Cannot join this value: expected a mysql2 connection on which a transaction has begun, or the transaction of a " +
+      `supported ORM (Drizzle, Kysely, Knex or TypeORM) on mysql2. ${OTHER_ORMS}`,
+  );
 }

@@ -26,6 +26,7 @@ import { type Driver, UrlSource } from "./connection/url_source.ts";
 import { Connections } from "./connection/connections.ts";
 import { MIN_CONNECTIONS } from "./connection/pool_sizes.ts";
 import { DEADLINE_MS } from "../shared/deadline.ts";
+import { MISSING_DRIZZLE_CLIENT } from "../shared/orm_advice.ts";
 import { checkedSchema } from "./identifiers.ts";
 import { PostgresStorage } from "./storage.ts";
 
@@ -149,12 +150,21 @@ export function postgresStorage<
   return new PostgresStorage(new Connections(from, prepare, address, DEADLINE_MS, maxConnections), schema);
 }
 
+const URL_FROM_VARIABLE = "if it comes from an environment variable such as DATABASE_URL, set that before this " +
+  "module loads";
+
 function urlSource<Tx>(given: string | undefined, driver: Driver<Tx> | undefined): UrlSource<Tx> {
+  // Only `driver` shows that the caller meant to pass a URL.
+  if (given === undefined && driver === undefined) {
+    throw new TypeError(
+      `Cannot make a Postgres storage: the client or the URL is undefined; ${URL_FROM_VARIABLE}. ` +
+        MISSING_DRIZZLE_CLIENT,
+    );
+  }
   const url = unquoted(given ?? "");
   if (url === "") {
     throw new TypeError(
-      `Cannot make a Postgres storage: the URL is ${given === undefined ? "undefined" : "empty"}; if it comes from ` +
-        `an environment variable such as DATABASE_URL, set that before this module loads`,
+      `Cannot make a Postgres storage: the URL is ${given === undefined ? "undefined" : "empty"}; ${URL_FROM_VARIABLE}`,
     );
   }
   if (!isConnectionString(url)) {

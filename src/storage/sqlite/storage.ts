@@ -97,7 +97,10 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     }
     const open = this.#database.client.join(client);
     if (open === null) {
-      throw new TypeError(`Cannot join this transaction: expected a transaction of the ${this.name} client`);
+      throw new TypeError(
+        `Cannot join this transaction: expected a transaction of the ${this.name} client. Of the ORMs, only Drizzle ` +
+          "works on SQLite; Kysely, Knex, TypeORM and AdonisJS's Lucid need Postgres or MySQL, and Prisma needs Postgres",
+      );
     }
     if (!open.isOpen) throw new TypeError("Cannot join this transaction: it has been committed or rolled back");
     return SqliteTransaction.foreign(open);

@@ -122,6 +122,11 @@ it("explains a missing or mistyped URL without its password", () => {
   }
 });
 
+it("names Drizzle's missing db.$client as a cause of undefined, unless a driver shows that a URL was meant", () => {
+  assert.throws(() => postgresStorage(undefined), /the client or the URL is undefined; .*db\.\$client, .* 0\.34/);
+  assert.throws(() => postgresStorage(undefined, { driver: postgres4 }), /: the URL is undefined; .* module loads$/);
+});
+
 it("keeps the transaction type of an untyped client open", () => {
   // deno-lint-ignore no-explicit-any
   const make = (client: any): Storage<{ query(): void }> => postgresStorage(client);

@@ -133,5 +133,7 @@ export function guidePrograms(guide: string): Map<string, string> {
     "The guide should show the tested transaction",
   );
   files.delete("place_order.ts");
+  // tests/frameworks/lucid.test.ts runs this one.
+  files.delete("lucid.ts");
   return files.set("schema.ts", DRIZZLE_SCHEMA);
 }

@@ -1,4 +1,5 @@
 import { withDeadline } from "../../shared/deadline.ts";
+import { MISSING_DRIZZLE_CLIENT } from "../../shared/orm_advice.ts";
 import type { PoolTrimmer } from "../../shared/pool_trimmer.ts";
 import { trimmerOf } from "../drivers/idle_connections.ts";
 import {
@@ -106,7 +107,8 @@ function requirePool(value: unknown): DriverPool {
   const pool = driverPoolOf(value);
   if (pool === undefined) {
     throw new TypeError(
-      "Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one",
+      "Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one" +
+        (value === undefined ? `; got undefined. ${MISSING_DRIZZLE_CLIENT}` : ""),
     );
   }
   // Starts to watch for a new connection.

@@ -1,4 +1,5 @@
 /** Chooses the adapter for a client or transaction. Drivers are recognised by their methods, so none is imported. */
+import { OTHER_ORMS } from "../../shared/orm_advice.ts";
 import { QueryHandle } from "../../shared/query_handle.ts";
 import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql } from "./bun_sql.ts";
 import type { Client, Joined, Setup } from "./client.ts";
@@ -84,7 +85,6 @@ export function joined<Tx>(client: unknown): Joined<Tx> {
   }
   throw new TypeError(
     "Cannot join this value: expected the transaction of a supported driver (postgres.js, pg, Bun.sql or PGlite) " +
-      "or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM); for another ORM, pass an adapter to withOrm(), or see " +
-      "docs/guides/orms.md#other-orms",
+      `or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM). ${OTHER_ORMS}`,
   );
 }

@@ -1,4 +1,5 @@
 // `@libsql/client` is typed structurally, so that it is not a dependency.
+import { MISSING_DRIZZLE_CLIENT } from "../../shared/orm_advice.ts";
 
 /** The members of a `@libsql/client` result that the storage uses. */
 export interface LibsqlResult {
@@ -63,7 +64,7 @@ export function clientOf<Tx extends LibsqlTransaction>(value: unknown): LibsqlCl
   );
   if (isClient) return value as LibsqlClient<Tx>;
   const advice = value === undefined
-    ? "got undefined. If you passed db.$client, your version of Drizzle lacks it; pass the client that you gave Drizzle"
+    ? `got undefined. ${MISSING_DRIZZLE_CLIENT}`
     : "import createClient from @libsql/client or @tursodatabase/serverless/compat, because Turso's connect() is not " +
       "supported. For bun:sqlite, node:sqlite or better-sqlite3, use sqliteStorage of @owed/outbox/sqlite";
   throw new TypeError(
