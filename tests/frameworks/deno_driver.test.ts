@@ -7,11 +7,11 @@ import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
-import { writeFiles } from "../frameworks/application.ts";
+import { aliasesOf, commandsOf } from "../install/guide.ts";
+import { buildPackage, freshClone, workspace } from "../install/project.ts";
+import { Terminal } from "../install/terminal.ts";
 import { freshDatabase } from "../support/databases.ts";
-import { aliasesOf, commandsOf } from "./guide.ts";
-import { buildPackage, freshClone, workspace } from "./project.ts";
-import { Terminal } from "./terminal.ts";
+import { writeFiles } from "./application.ts";
 
 const SOURCES = {
   "driver.ts": `
