@@ -220,7 +220,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
           ? validateTopic(topic(publishedEvent(event)), event)
           : topic ?? publishedTopic(event),
       };
-      if (targets) return send({ ...own, event: withoutContext(event) }, messageIdFor(target, event));
+      if (targets) return send({ ...own, event: withoutContext(event) }, messageIdFor(receiverKey, target, event));
       if (!alsoAs.some((other) => other.event.name === event.name)) return send(own, event.id);
       const definition = core.registry.events.get(event.name)!;
       return otherVersionsOf(own, definition, alsoAs, core.settings.payload).then((others) => {
@@ -259,10 +259,11 @@ function withoutContext(event: EventRecord): EventRecord {
   return { ...event, trace: null, correlationId: null, causationId: null };
 }
 
-function messageIdFor(target: string, { id }: EventRecord): string {
+function messageIdFor(receiverKey: string, target: string, { id }: EventRecord): string {
   if (target !== "") return messageIdOfTarget(id, target);
   throw new PermanentFailure(
-    `Cannot publish event ${id}: it was fired before its publisher had targets; call replayEvents to send it to them`,
+    `Cannot publish event ${id}: it was fired before its publisher had targets. To send it to them, call ` +
+      `replayEvents(outbox, ["${id}"], { receivers: [${JSON.stringify(receiverKey)}] }). Then dismiss this delivery`,
   );
 }
 

@@ -13,7 +13,8 @@ const MAX_UNHANDLED = 1000;
 
 /** What to do about work that needs another release. */
 export const OTHER_RELEASE_HINT =
-  "Deploy a release that handles them; otherwise they are dead after orphanAfter, and can be replayed later";
+  "Deploy a release that handles them; otherwise they are dead after orphanAfter. After a later deploy, requeue the " +
+  "dead deliveries, or replay the dead messages";
 
 /** A version of an event or topic that this release cannot handle. Heartbeats store it. */
 export interface Unhandled {

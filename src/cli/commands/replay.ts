@@ -79,7 +79,7 @@ export const replay: Command = defineCommand("replay", parser, {
 are recomputed, unless deliveries are selected instead of events. Skips owed deliveries, and undeclared or erased \
 events. Reports unknown ids and then exits with 3. Asks for confirmation.`,
   footer: exampleFooter(
-    ["owed replay ./shop/outbox.ts 0192...", "one event, to all that listen"],
+    ["owed replay ./shop/outbox.ts 0192...", "one event, to all that listen, even if they succeeded"],
     ["owed replay ./shop/outbox.ts 0192... --receiver loyalty.points", "to one receiver"],
     ["owed replay ./shop/outbox.ts --status cancelled --target acme", "undo a cancel for one customer"],
     ["psql -Atc '...' | owed replay ./shop/outbox.ts - --yes", "read ids from stdin"],

@@ -98,8 +98,8 @@ function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
   warnOnce(core, "orphans", names.receiver, () => {
     log.warn(
       "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
-        "list it again and replay them",
-      names,
+        'list it again and run "{command}"',
+      { ...names, command: owedCommand("replay", ["--receiver", names.receiver], ["--status", "orphaned"]) },
     );
   });
 }

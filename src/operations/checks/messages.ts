@@ -41,7 +41,8 @@ function gapFinding({ consumer, gaps }: ConsumerHealthRecord): Finding {
     id: "W012",
     level: "info",
     what: `consumer "${consumer}" has ${countOf(gaps, "message")} whose work began, but has no recorded outcome`,
-    hint: `If the work may be repeated, run \`${owedCommand("messages reconcile", ["--consumer", consumer])}\``,
+    hint: `List them with \`${owedCommand("messages reconcile", ["--consumer", consumer], "--dry-run")}\`. ` +
+      "Without --dry-run, it runs their handlers again, which repeats any work that was done",
   };
 }
 

@@ -8,6 +8,9 @@ import type { Duration } from "../../../src/util/duration.ts";
 import type { Settlement } from "../../../src/storage/settlement.ts";
 import { columnsOf } from "../../../src/storage/shared/settle.ts";
 
+const THEN_REQUEUE = `then run "owed requeue PATH/TO/outbox.ts --delivery-id ID" with this delivery's id, or call ` +
+  "requeueDead with deliveryIds";
+
 const row: RetryContext = {
   publishes: false,
   receiverKey: "stock.reserve",
@@ -284,7 +287,8 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
   }],
   ["unknown receiver", { kind: "unknownReceiver" }, row, 0.5, {
     kind: "orphaned",
-    error: 'No process has listed receiver "stock.reserve" lately; list it again and call replayEvents',
+    error: 'No process has listed receiver "stock.reserve" lately; list it again, then run ' +
+      '"owed replay PATH/TO/outbox.ts --status orphaned", or call replayDeliveries with status: "orphaned"',
   }],
   ["removed event", { kind: "removedEvent", reason: "Erased" }, row, 0.5, { kind: "cancelled", error: "Erased" }],
   ["newer version, just met", newer(0), { ...row, owedForMs: 1e12 }, 0.5, { kind: "postponed", delayMs: 30_000 }],
@@ -294,13 +298,13 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     kind: "dead",
     counted: false,
     error: 'No process that declares event "orders.placed" version 2 has taken the row lately; deploy the release ' +
-      "that does and call replayEvents",
+      `that does, ${THEN_REQUEUE}`,
   }],
   ["newer version, without a grace", newer(0), { ...row, orphanAfterMs: 0 }, 0.5, {
     kind: "dead",
     counted: false,
     error: 'No process that declares event "orders.placed" version 2 has taken the row lately; deploy the release ' +
-      "that does and call replayEvents",
+      `that does, ${THEN_REQUEUE}`,
   }],
   ["undeclared event, just met", { kind: "undeclaredEvent", firstSeenAgoMs: 0 }, last, 0.5, {
     kind: "postponed",
@@ -310,7 +314,7 @@ const table: [title: string, outcome: Outcome, about: RetryContext, random: numb
     kind: "dead",
     counted: false,
     error: 'No process in which receiver "stock.reserve" listens to event "orders.placed" has taken the row lately; ' +
-      "deploy the release that does and call replayEvents",
+      `deploy the release that does, ${THEN_REQUEUE}`,
   }],
   ["lapsed too often", { kind: "lapsedTooOften" }, { ...row, lapses: 6 }, 0.5, {
     kind: "dead",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PermanentFailure, receiveMessage, reconcileMessages, retryParked } from "../../../mod.ts";
+import { checkOutbox, PermanentFailure, receiveMessage, reconcileMessages, retryParked } from "../../../mod.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, rejection, states } from "./given.ts";
 import { message } from "./samples.ts";
@@ -54,6 +54,8 @@ export const outsideCases: Cases = {
     await lapse(given);
     assert.equal(await receiveMessage(mailing, sent), "duplicate", "The broker's copy does not try it again");
     assert.deepEqual(await retryParked(mailing), [], "Nor does the consumer, unasked");
+    const { hint } = (await checkOutbox(outbox)).find(({ id }) => id === "W012")!;
+    assert.match(hint, /`owed messages reconcile \S+ --consumer billing --dry-run`.* repeats/);
     const listed = await reconcileMessages(outbox, { dryRun: true });
     assert.equal(listed.reconciled, 1);
     assert.deepEqual(listed.gaps.map(({ consumer, topic, key }) => [consumer, topic, key]), [[

@@ -33,6 +33,7 @@ export const orphanCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["stays succeeded 1", "gone orphaned 0"]);
     assert.match((await given.row("gone")).lastError!, /No process has listed receiver "gone" lately/);
     assert.match(given.logs.problems().join("\n"), /^warning: deliveries of receiver gone are orphaned[^\n]*$/);
+    assert.match(given.logs.problems()[0]!, /run "owed replay \S+ --receiver gone --status orphaned"$/);
   },
 
   "each row's grace period starts at its due time": async (given) => {
