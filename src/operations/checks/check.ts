@@ -55,11 +55,22 @@ const NOTES: readonly Finding[] = [XA_NOTE, HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NO
  * ```
  */
 export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
-  return (await checkWithNotes(outbox, options)).filter((finding) => !NOTES.includes(finding));
+  return (await findingsAndNotes(outbox, options)).filter((finding) => !NOTES.includes(finding));
 }
 
-/** Like `checkOutbox`, whose result must be empty when all is well, but with notes for a person to read. */
+/**
+ * Like `checkOutbox`, but for a person to read. It adds notes, although all may be well, and has a single finding for a
+ * database without any migration.
+ */
 export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
+  const findings = await findingsAndNotes(outbox, options);
+  const missing = findings.filter(({ id }) => id === "M001");
+  if (missing.length < outbox.storage.migrations.length) return findings;
+  const what = `the database has not been migrated: all ${missing.length} migrations are missing`;
+  return findings.flatMap((one) => one === missing[0] ? [{ ...one, what }] : missing.includes(one) ? [] : [one]);
+}
+
+async function findingsAndNotes(outbox: Outbox, options: CheckOutboxOptions): Promise<Finding[]> {
   const core = coreOf(outbox, "check the outbox");
   rejectUnknownOptions(options, ["now", "signal"], "check the outbox");
   const { signal } = options;

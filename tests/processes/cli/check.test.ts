@@ -17,6 +17,7 @@ it("check exits with 3 for findings, 0 for none and 4 for an unreachable databas
   const bare = await command("function");
   const { ok, findings } = JSON.parse(bare.stdout);
   assert.deepEqual([bare.code, ok, findings[0].id, findings[0].level], [3, false, "M001", "error"]);
+  assert.equal(findings.length, 1);
 
   const { storage } = await openStorage(file.url);
   await storage.migrate();

@@ -10,6 +10,7 @@ import {
   outboxHealth,
   receiver,
 } from "../../../../mod.ts";
+import { checkWithNotes } from "../../../../src/operations/checks/check.ts";
 import type { Backend } from "../../../../src/storage/backend.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import type { StorageOperations } from "../../../../src/storage/operations.ts";
@@ -113,6 +114,25 @@ export const checkCases: Cases = {
       database.storage.migrations.map(({ version, name }) => `M001 error migration ${version} "${name}" is missing`),
     );
     assert.match(missing[0]!.hint, /owed migrate/);
+  },
+
+  "the command has one finding before the first migration": async (given) => {
+    await using database = await given.fresh();
+    const [finding, ...more] = await checkWithNotes(given.outbox([onOrder("stock")], { storage: database.storage }));
+    if (isInMemory(given)) return;
+    const all = database.storage.migrations.length;
+    assert.equal(named(finding!), `M001 error the database has not been migrated: all ${all} migrations are missing`);
+    assert.match(finding!.hint, /owed migrate .*; no other checks were run$/);
+    assert.deepEqual(more, []);
+  },
+
+  "the command names each migration that an upgrade lacks": async (given) => {
+    const pending = given.storage.migrations.slice(1);
+    const storage = given.changed({ pendingMigrations: () => Promise.resolve(pending) });
+    assert.deepEqual(
+      (await checkWithNotes(given.outbox([], { storage }))).map(named),
+      pending.map(({ version, name }) => `M001 error migration ${version} "${name}" is missing`),
+    );
   },
 
   "reports a database migrated by another release": async (given) => {
