@@ -8,6 +8,24 @@ export interface OwedVersion {
   readonly deliveries: number;
 }
 
+/** A receiver's target that is behind, and has a delivery whose last attempt was deferred. */
+export interface DeferringDestination {
+  /** Empty for the deliveries that have no target. */
+  readonly target: string;
+  /** Since when its oldest owed delivery has been due, in milliseconds since 1970. */
+  readonly oldestMs: number;
+  /** The class of the error that deferred the examined delivery. */
+  readonly errorName: string;
+}
+
+/** Which destinations and deferrals `deferringDestinations` considers. */
+export interface DeferralLimits {
+  /** Only destinations with a delivery that has been due since this time or earlier. */
+  readonly owedBefore: Instant;
+  /** Only deferrals whose retry is later than this time. */
+  readonly retryAfter: Instant;
+}
+
 /** A consumer's unclaimed parked messages of one topic and version. */
 export interface ParkedMessages {
   readonly consumer: string;
@@ -44,5 +62,10 @@ export interface StorageWaits {
   owedVersions(receiverKey: string, now?: Instant): Promise<OwedVersion[]>;
   /** The oldest examined delivery that waits in a task queue, even if its lease has lapsed, or null. */
   oldestTask(receiverKey: string, now?: Instant): Promise<Pick<Fence, "id" | "claimedBy"> | null>;
+  /**
+   * Reads all of the receiver's owed deliveries, but the attempt history of only one for each destination: the newest
+   * that has failed without using any attempt, or else the newest that has failed.
+   */
+  deferringDestinations(receiverKey: string, limits: DeferralLimits): Promise<DeferringDestination[]>;
   parkedMessages(): Promise<ParkedMessages[]>;
 }

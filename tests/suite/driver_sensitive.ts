@@ -32,6 +32,7 @@ export const DRIVER_SENSITIVE = {
     "the relay",
     "ordered receivers",
     "listDeliveries",
+    "deferred backlogs",
     "erase",
     "cancel by key",
     "dismiss",

@@ -13,6 +13,7 @@ import {
   type Tone,
 } from "./components.ts";
 import { formatCount, formatDuration, plural } from "./format.ts";
+import type { DeferredBacklog } from "../../operations/summaries/deferrals.ts";
 import { obstaclesOf } from "../../operations/summaries/obstacles.ts";
 import type { GapReport } from "../../operations/missed/report.ts";
 
@@ -77,12 +78,27 @@ export function pauseBanners(context: PageContext, receivers: readonly ReceiverS
   return [...banners, html`<div class="banner held">${more}</div>`];
 }
 
-/** One banner for each receiver that waits for a release, a task worker or its destination. */
+/** One banner for each receiver that waits for a release, a task worker or its destination, or is being deferred. */
 export async function obstacleBanners({ core }: PageContext, receivers: readonly ReceiverSummary[]): Promise<Html[]> {
-  return (await obstaclesOf(core, receivers)).map(({ receiverKey: receiver, what }) => {
+  const { reported, deferred } = await obstaclesOf(core, receivers);
+  const banners = reported.map(({ receiverKey: receiver, what }) => {
     const deliveries = link("See deliveries", "deliveries", { receiver, status: "owed" });
     return html`<div class="banner warn"><p><strong>${receiver}</strong> waits for ${what}.</p>${deliveries}</div>`;
   });
+  return [...banners, ...deferred.map(deferralBanner)];
+}
+
+function deferralBanner({ receiverKey: receiver, targets, waitedMs, cause }: DeferredBacklog): Html {
+  const hasTargets = targets.length > 0;
+  const text = [
+    html`<strong>${receiver}</strong> is being deferred`,
+    hasTargets && ` for ${plural(targets.length, "target")}`,
+    `, and the oldest delivery has waited ${formatDuration(waitedMs)}: ${cause}.`,
+  ];
+  const details = hasTargets
+    ? link("See targets", "targets", { receiver, condition: "failing" })
+    : link("See deliveries", "deliveries", { receiver, status: "failed" });
+  return html`<div class="banner warn"><p>${text}</p>${details}</div>`;
 }
 
 /** The events of one name that a receiver has missed, and the command that delivers them. */

@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
-import { liveRelays, outagesOf } from "../monitor/workers.ts";
+import { type LiveRelay, liveRelays, outagesOf } from "../monitor/workers.ts";
+import { type DeferredBacklog, deferredBacklogs } from "./deferrals.ts";
 import type { ReceiverSummary } from "./receivers.ts";
 
 /** Something outside the relays that a receiver's deliveries wait for. */
@@ -10,12 +11,31 @@ export interface Obstacle {
   readonly what: string;
 }
 
-/** What the running relays report for those of the receivers that have a backlog: at most one obstacle each. */
-export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummary[]): Promise<Obstacle[]> {
+/** What holds up the receivers that have a backlog. */
+export interface Obstacles {
+  /** What the running relays report: at most one for each receiver. */
+  readonly reported: readonly Obstacle[];
+  readonly deferred: readonly DeferredBacklog[];
+}
+
+/** Sends no query if none of the receivers has a backlog. */
+export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummary[]): Promise<Obstacles> {
   const owing = receivers.filter(({ owed }) => owed > 0);
-  if (owing.length === 0) return [];
+  if (owing.length === 0) return { reported: [], deferred: [] };
+  const now = core.clock.now();
+  const relays = await liveRelays(core, now);
+  const failing = owing.flatMap(({ receiverKey, failing, oldest }) =>
+    failing > 0 && oldest !== null ? [{ receiverKey, sinceMs: oldest.sinceMs }] : []
+  );
+  const deferred = failing.length > 0
+    ? await deferredBacklogs(core, failing, relays, await core.storage.pauses.read(now))
+    : [];
+  return { reported: reportedObstacles(owing, relays), deferred };
+}
+
+function reportedObstacles(owing: readonly ReceiverSummary[], relays: readonly LiveRelay[]): Obstacle[] {
   const reported = new Map<string, string>();
-  for (const relay of await liveRelays(core, core.clock.now())) {
+  for (const relay of relays) {
     const { worker, untakenTasks = [], unhandled = [] } = relay;
     for (const { receiverKey } of untakenTasks) reported.set(receiverKey, "a task worker to take its deliveries");
     for (const { name, cause, targets } of outagesOf(relay)) {

@@ -104,6 +104,8 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     // `exists` would become a join, which could start by scanning the events.
     hasEventName: (delivery, name) =>
       sql`(select event.name from ${events} event where event.id = ${raw(delivery)}.event_id) = ${name}`,
+    lastFailureField: (delivery, path) =>
+      raw(`json_unquote(json_extract(${delivery}.failures, '$[last].${path.join(".")}'))`),
     isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
     queueAt: (delivery) => raw(`${delivery}.queue_at`),
     targetQueueAt: (delivery) => raw(`${delivery}.target_at`),

@@ -134,6 +134,7 @@ export function postgresDialect(owed: string): Dialect {
       sql`(false or exists (
         select from ${events} event where event.id = ${raw(delivery)}.event_id and event.name = ${name}
       ))`,
+    lastFailureField: (delivery, path) => raw(`(${delivery}.failures #>> '{-1,${path.join(",")}}')`),
     isRunning: (delivery, now) =>
       sql`case
         when ${raw(delivery)}.leased_until is null then false

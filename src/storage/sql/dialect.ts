@@ -102,6 +102,8 @@ interface Expressions {
   likeIgnoringCase(expression: string, pattern: string): Sql;
   /** Whether a delivery's event has this name. */
   hasEventName(delivery: string, name: string): Sql;
+  /** A text from the newest entry of a delivery's attempt history, or null. `path` holds trusted field names. */
+  lastFailureField(delivery: string, path: readonly string[]): Sql;
   /** Whether an owed delivery is running, as far as one statement can tell. Reads use `Reader.withRunning` instead. */
   isRunning(delivery: string, now: Now): Sql;
   /** An owed delivery's `available_at`, from the column that is indexed. */

@@ -1,6 +1,6 @@
 import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../waits.ts";
-import { instant, integer, nullable, text } from "./columns.ts";
-import { eventColumnOf } from "./fragments.ts";
+import { epochMs, instant, integer, nullable, text } from "./columns.ts";
+import { dueSince, eventColumnOf } from "./fragments.ts";
 import type { Now } from "./queries/query.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
@@ -63,6 +63,41 @@ export function waitsOn(runner: Runner): StorageWaits {
         columns: { id: text("task.id"), claimedBy: text("task.claimed_by") },
       });
       return oldest ?? null;
+    },
+
+    deferringDestinations(receiverKey, { owedBefore, retryAfter }) {
+      const target = db.grouped("delivery.target");
+      const isFailing = sql`delivery.status = 'failed' and delivery.available_at > ${retryAfter}`;
+      // A subquery, because a join could start by scanning the deliveries.
+      const ofLastFailure = (path: readonly string[]): Sql =>
+        sql`(
+          select ${db.lastFailureField("examined", path)}
+          from ${db.table("deliveries")} examined
+          where examined.id = destination.examined_id
+        )`;
+      return reader().rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (
+              select ${target.value} as target,
+                min(${dueSince("delivery")}) as oldest,
+                coalesce(
+                  max(case when ${isFailing} and delivery.attempts = 0 then delivery.id end),
+                  max(case when ${isFailing} then delivery.id end)
+                ) as examined_id
+              from ${db.owed}
+                and delivery.receiver_key = ${receiverKey}
+              group by ${target.key}
+            ) destination
+            where destination.oldest <= ${owedBefore}
+              and ${ofLastFailure(["outcome"])} = 'deferred'`,
+        columns: {
+          target: text("destination.target"),
+          oldestMs: epochMs("destination.oldest"),
+          errorName: text(ofLastFailure(["error", "name"])),
+        },
+      });
     },
 
     parkedMessages() {

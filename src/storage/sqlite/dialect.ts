@@ -148,6 +148,7 @@ export function sqliteDialect(names: Names): Dialect {
       sql`${raw(expression)} is not null and lower(${raw(expression)}) like ${pattern} escape '\\'`,
     hasEventName: (delivery, name) =>
       sql`exists (select 1 from ${events} event where event.id = ${raw(delivery)}.event_id and event.name = ${name})`,
+    lastFailureField: (delivery, path) => raw(`(${delivery}.failures ->> '$[#-1].${path.join(".")}')`),
     isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
     queueAt: (delivery) => raw(`${delivery}.available_at`),
     targetQueueAt: (delivery) => raw(`${delivery}.available_at`),

@@ -33,7 +33,10 @@ export interface Scenario {
 export const SCENARIO_LIMIT = { timeout: 15 * 60_000 };
 /** The causes that are true of a cluster without a majority. Which one a client meets depends on its node. */
 const NO_MAJORITY = "(no connection|no reply|connection lost|read-only or offline)";
-/** A Kafka node that outlives the others still answers, and refuses its own partitions' writes. `check` is not told. */
+/**
+ * A Kafka node that outlives the others still answers, and refuses its own partitions' writes. `check` reports that
+ * only after a minute (W015), which the scenarios do not wait for.
+ */
 const REFUSED_TOPIC = /topic .* is unavailable .*(too few replicas are in sync|a partition is offline)/;
 
 const killLeader: Scenario = {

@@ -8,6 +8,7 @@ import { cancelByKeyCases } from "./operations/cancel_by_key.ts";
 import { dismissCases } from "./operations/dismiss.ts";
 import { stallCases } from "./relay/stalls.ts";
 import { checkCases } from "./operations/check.ts";
+import { deferredBacklogCases } from "./operations/deferred_backlogs.ts";
 import { consumersSeenCases } from "./operations/consumers_seen.ts";
 import { contextCases } from "./delivery/context.ts";
 import { crashSuspectCases } from "./delivery/crash_suspects.ts";
@@ -80,6 +81,7 @@ import { privateErrorCases } from "./operations/private_errors.ts";
 import { workerCases } from "./operations/workers.ts";
 import { backfillCases } from "./operations/backfill.ts";
 import { replayCases } from "./operations/replay.ts";
+import { storedAdviceCases } from "./operations/stored_advice.ts";
 import { requeueCases } from "./operations/requeue.ts";
 import { retentionCases } from "./maintenance/retention.ts";
 import { roundTripCases } from "./firing/round_trips.ts";
@@ -177,6 +179,8 @@ export const topics: Readonly<Record<string, Cases>> = {
   "showing an event": showCases,
   stalls: stallCases,
   "checking the outbox": checkCases,
+  "deferred backlogs": deferredBacklogCases,
+  "advice in stored errors": storedAdviceCases,
   "two databases": twoDatabaseCases,
   "round trips": roundTripCases,
   "several processes": processCases,
