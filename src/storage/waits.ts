@@ -63,7 +63,7 @@ export interface StorageWaits {
   /** The oldest examined delivery that waits in a task queue, even if its lease has lapsed, or null. */
   oldestTask(receiverKey: string, now?: Instant): Promise<Pick<Fence, "id" | "claimedBy"> | null>;
   /**
-   * Reads all of the receiver's owed deliveries, but the attempt history of only one for each destination: the newest
+   * May read all of the receiver's owed deliveries, but the attempt history of only one for each destination: the newest
    * that has failed without using any attempt, or else the newest that has failed.
    */
   deferringDestinations(receiverKey: string, limits: DeferralLimits): Promise<DeferringDestination[]>;

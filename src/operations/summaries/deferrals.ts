@@ -42,7 +42,7 @@ export interface OldestOwed {
   readonly sinceMs: number;
 }
 
-/** Sends one query for each of the receivers that is behind. Omits what a pause or a relay's report explains. */
+/** Sends queries only for the receivers that are behind. Omits what a pause or a relay's report explains. */
 export async function deferredBacklogs(
   core: Core,
   receivers: readonly OldestOwed[],

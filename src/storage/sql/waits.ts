@@ -1,3 +1,4 @@
+import type { Instant } from "../../util/instant.ts";
 import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../waits.ts";
 import { epochMs, instant, integer, nullable, text } from "./columns.ts";
 import { dueSince, eventColumnOf } from "./fragments.ts";
@@ -27,6 +28,22 @@ export function waitsOn(runner: Runner): StorageWaits {
       select * from (${firstRows(receiverKey, "due", now)}) due
       union all
       select * from (${firstRows(receiverKey, "later", now)}) later`;
+  }
+
+  /** Whether the receiver has a failed delivery whose retry is later than this time. */
+  async function hasRetryLaterThan(receiverKey: string, time: Instant): Promise<boolean> {
+    const failed = await reader().rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.owed}
+            and delivery.receiver_key = ${receiverKey}
+            and ${db.queueAt("delivery")} > ${time}
+            and delivery.status = 'failed'
+          limit 1`,
+      columns: { id: text("delivery.id") },
+    });
+    return failed.length > 0;
   }
 
   return {
@@ -65,7 +82,9 @@ export function waitsOn(runner: Runner): StorageWaits {
       return oldest ?? null;
     },
 
-    deferringDestinations(receiverKey, { owedBefore, retryAfter }) {
+    async deferringDestinations(receiverKey, { owedBefore, retryAfter }) {
+      // This reads only the end of the queue, and saves grouping a large backlog that has no failures.
+      if (!await hasRetryLaterThan(receiverKey, retryAfter)) return [];
       const target = db.grouped("delivery.target");
       const isFailing = sql`delivery.status = 'failed' and delivery.available_at > ${retryAfter}`;
       // A subquery, because a join could start by scanning the deliveries.
@@ -75,7 +94,7 @@ export function waitsOn(runner: Runner): StorageWaits {
           from ${db.table("deliveries")} examined
           where examined.id = destination.examined_id
         )`;
-      return reader().rows({
+      return await reader().rows({
         sql: (columns) =>
           sql`
             select ${columns}
