@@ -181,12 +181,14 @@ export const stallCases: Cases = {
       await relay.startOne();
       await relay.pipeline.scheduler.idle();
       await relay.beat();
-      const expected = byTarget ? /^W007 info .*"café".*suspended.*$/ : /^W007 warning .*suspended.*$/;
+      const expected = byTarget
+        ? /^W007 info .*"café".*suspended.*\nW015 info .*"café".*$/
+        : /^W007 warning .*suspended.*\nW015 info .*$/;
       assert.match(await relay.check(), expected);
       const explained = await explainWaiting(coreOf(relay.outbox, "ask"), await given.rows(), relay.clock.now());
       assert.match([...explained.values()].at(-1)!.message, /^suspended/);
       relay.clock.advance({ seconds: 20 });
-      assert.match(await relay.check(), /^W003 .*$/);
+      assert.match(await relay.check(), /^W003 .*\nW015 info .*$/);
     }
   },
 
