@@ -55,7 +55,7 @@ const BROKER_OUTAGE: Truth = {
   stops: only("publish"),
   reruns: upTo(Infinity, only("publish")),
   cause: { log: /is unavailable/, check: /^W008/ },
-  findings: ["W007", "W008"],
+  findings: ["W007", "W008", "W015"],
 };
 
 /** Returns while several kinds of handler are in the middle of an order. */
@@ -247,7 +247,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     stops: isStale,
     reruns: upTo(Infinity, isStale),
     cause: { log: /prepared before its table changed/, check: /^W014/ },
-    findings: ["W014"],
+    findings: ["W014", "W015"],
     async play({ production, world, place, endure }) {
       // An older process may have logged the warning during "added column", and would not repeat it so soon.
       await production.deploy();
@@ -349,7 +349,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
     stops: only("crm"),
     reruns: upTo(Infinity, only("crm")),
     cause: { log: /circuit breaker .*is open/, check: /^W008 .*circuit breaker open/ },
-    findings: ["W007", "W008"],
+    findings: ["W007", "W008", "W015"],
     play: outageOf("crm", 60),
   },
   "partner that quotes a stale statement": {
