@@ -6,7 +6,7 @@ import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broke
 import { describeClientError, redactedCause, tooLarge } from "../shared/errors.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
-import { causeOf } from "./causes.ts";
+import { causeOf, isOutOfMemory } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
 import { checkPrivateMembers, reconnect, refreshSlots, sentinelAdvice, socketErrorOf } from "./ioredis.ts";
 
@@ -28,7 +28,8 @@ export interface RedisBrokerOptions {
   readonly name?: string;
   /**
    * The approximate maximum stream length (`MAXLEN ~`), at least 1,000. The oldest messages are trimmed even if unread,
-   * so a consumer that falls further behind loses events. Default 1,000,000.
+   * so a consumer that falls further behind loses events. Default 1,000,000, which takes about 450 MB per topic with
+   * 40-byte payloads, and 1.5 GB with 1 KB ones.
    */
   readonly maxLength?: number;
   /**
@@ -143,8 +144,9 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
         }
         // After a failover, the connection stays on the former primary.
         if (/\bREADONLY\b/.test(reason)) reconnect(client);
+        const advice = isOutOfMemory(error) ? await unlessAborted(makeRoom(client, stream, maxLength), signal) : "";
         // Omit the client's error, which contains the command and thus the payload.
-        const found = `the message was not confirmed (${reason})`;
+        const found = `the message was not confirmed (${reason})${advice}`;
         throw withFailureCause(new BrokerUnavailable(name, found, underlyingError(client, error)), causeOf(error));
       }
     },
@@ -168,6 +170,22 @@ async function ping(client: RedisClient): Promise<void> {
       cause: underlyingError(client, error),
     });
     throw withFailureCause(failure, beforeSending(cause));
+  }
+}
+
+/**
+ * Trims a stream to the length that its refused `XADD` asked for. A full Redis still accepts `XTRIM`, and without it a
+ * lowered `maxLength` would never take effect. Other streams are left alone, because their publishers may keep more.
+ *
+ * @returns the end of the error's message
+ */
+async function makeRoom(client: RedisClient, stream: string, maxLength: number): Promise<string> {
+  try {
+    // Each call removes at most 10,000 entries by default, so that it does not block the server.
+    while (Number(await callWithTimeout(client, "XTRIM", stream, "MAXLEN", "~", `${maxLength}`)) > 0);
+    return "; if it stays full, raise maxmemory, lower maxLength, or shorten other streams with XTRIM";
+  } catch (error) {
+    return `, and "${stream}" could not be trimmed to maxLength (${describeRedisError(error)})`;
   }
 }
 

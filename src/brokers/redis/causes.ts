@@ -1,5 +1,6 @@
 import type { FailureCause } from "../../util/failure_policy.ts";
 import { causeIn, type CauseTable } from "../shared/causes.ts";
+import { describeClientError } from "../shared/errors.ts";
 
 // The prefixes of Redis's error replies, and the clients' own errors.
 const CAUSES: CauseTable = [
@@ -17,4 +18,9 @@ const CAUSES: CauseTable = [
 /** Maps an error of Redis or its client to its cause. */
 export function causeOf(error: unknown): FailureCause {
   return causeIn(CAUSES, error);
+}
+
+/** Whether Redis has reached `maxmemory`. It then refuses the commands that add data, and serves the others. */
+export function isOutOfMemory(error: unknown): boolean {
+  return /\bOOM\b/.test(describeClientError(error));
 }

@@ -6,7 +6,7 @@ import { quoteInexactNumbers } from "../../util/exact_json.ts";
 import type { IncomingMessage, Queue } from "../../messaging/subscription.ts";
 import { isInstance } from "../../util/realm.ts";
 import { withFailureCause } from "../../util/failure_policy.ts";
-import { causeOf } from "./causes.ts";
+import { causeOf, isOutOfMemory } from "./causes.ts";
 import { withByteReplies } from "./ioredis.ts";
 import { TrimMonitor } from "./trim_monitor.ts";
 
@@ -65,15 +65,24 @@ export class ConsumerGroup {
     } catch (error) {
       const reason = describeRedisError(error);
       if (/\bBUSYGROUP\b/.test(reason)) return;
+      // A full Redis refuses the command before it looks for the group, but still serves an existing one.
+      if (isOutOfMemory(error) && await this.#exists()) return;
+      const advice = isOutOfMemory(error) ? "; raise maxmemory, or shorten a stream with XTRIM" : "";
       const failure = new Error(
         /\bWRONGTYPE\b/.test(reason)
           ? `topic "${queue.topic}": "${stream}" in Redis is not a stream; remove it, or choose another prefix`
           : `topic "${queue.topic}": group "${queue.name}" of the stream "${stream}" cannot be ` +
-            `created in Redis (${reason})`,
+            `created in Redis (${reason})${advice}`,
         { cause: underlyingError(commands, error) },
       );
       throw withFailureCause(failure, causeOf(error));
     }
+  }
+
+  /** False also if Redis does not say, as for a user who may not run `XPENDING`. */
+  async #exists(): Promise<boolean> {
+    const { commands, stream, queue } = this.#member;
+    return await callWithTimeout(commands, "XPENDING", stream, queue.name).then(() => true, () => false);
   }
 
   /** Reads up to `count` messages in stream order: abandoned ones first, then new ones. */

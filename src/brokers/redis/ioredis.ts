@@ -137,5 +137,7 @@ export function reconnect(client: Client): void {
 }
 
 function isPublishing({ name, args }: Command): boolean {
-  return /^xadd$/i.test(name) ? args.includes("content-type") : /^(ping|info|client|wait|waitaof)$/i.test(name);
+  if (/^xadd$/i.test(name)) return args.includes("content-type");
+  if (/^xtrim$/i.test(name)) return args.includes("MAXLEN") && args.includes("~");
+  return /^(ping|info|client|wait|waitaof)$/i.test(name);
 }

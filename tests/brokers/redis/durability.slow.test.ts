@@ -1,48 +1,17 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { it } from "node:test";
-import { Redis } from "ioredis";
 import { redisBroker, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { hasMicromamba, installCondaPackage } from "../../support/conda.ts";
-import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send, worker } from "../suite.ts";
+import { fullRedisSuite } from "./full_suite.ts";
+import { DEBIAN, startRedis } from "./server.ts";
 
-const DEBIAN = "/usr/bin/redis-server";
 const REDIS_8 = hasMicromamba() ? join(installCondaPackage("redis-server", "8.8"), "bin/redis-server") : undefined;
 const STREAM = "facts:order.placed";
 const messages = (length: number) => Array.from({ length }, (_, n) => message(n));
-
-async function startRedis(program: string, ...args: string[]) {
-  const cwd = mkdtempSync(join(tmpdir(), "owed-redis-"));
-  const port = await freePort();
-  const server = spawn(program, ["--bind", "127.0.0.1", "--port", `${port}`, ...args], { cwd, stdio: "ignore" });
-  const exited = once(server, "exit");
-  const clients: Redis[] = [];
-  const connect = (options: { enableAutoPipelining?: boolean; stringNumbers?: boolean } = {}) => {
-    clients.push(new Redis(port, "127.0.0.1", options).on("error", () => {}));
-    return clients.at(-1)!;
-  };
-  const client = connect();
-  await client.ping();
-  return {
-    port,
-    client,
-    connect,
-    subscription: () => Promise.resolve(redisSubscription(connect)),
-    async [Symbol.asyncDispose]() {
-      for (const each of clients) each.disconnect();
-      server.kill("SIGKILL");
-      await exited;
-      rmSync(cwd, { recursive: true, force: true });
-    },
-  };
-}
 
 it("wait confirms only what a replica acknowledged on the same connection", async () => {
   await using primary = await startRedis(DEBIAN, "--repl-diskless-sync-delay", "0");
@@ -137,3 +106,5 @@ for (const [name, program] of [["Debian's Redis", DEBIAN], ["Redis 8", REDIS_8]]
     assert.match(logs.lines("warning").join("\n"), /^cannot check .* for trimmed messages .*$/);
   });
 }
+
+if (REDIS_8) fullRedisSuite("Redis 8", () => startRedis(REDIS_8));

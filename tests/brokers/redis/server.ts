@@ -1,0 +1,38 @@
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Redis, type RedisOptions } from "ioredis";
+import { redisSubscription } from "../../../src/brokers/redis/mod.ts";
+import { freePort } from "../../support/free_port.ts";
+
+export const DEBIAN = "/usr/bin/redis-server";
+
+/** Starts a private server, for a test that changes its settings. Disposal also closes its clients. */
+export async function startRedis(program: string, ...args: string[]) {
+  const cwd = mkdtempSync(join(tmpdir(), "owed-redis-"));
+  const port = await freePort();
+  const server = spawn(program, ["--bind", "127.0.0.1", "--port", `${port}`, ...args], { cwd, stdio: "ignore" });
+  const exited = once(server, "exit");
+  const clients: Redis[] = [];
+  const connect = (options: RedisOptions = {}) => {
+    clients.push(new Redis(port, "127.0.0.1", options as object).on("error", () => {}));
+    return clients.at(-1)!;
+  };
+  const client = connect();
+  await client.ping();
+  return {
+    port,
+    client,
+    connect,
+    configure: (name: string, value: string) => client.call("CONFIG", "SET", name, value),
+    subscription: () => Promise.resolve(redisSubscription(connect)),
+    async [Symbol.asyncDispose]() {
+      for (const each of clients) each.disconnect();
+      server.kill("SIGKILL");
+      await exited;
+      rmSync(cwd, { recursive: true, force: true });
+    },
+  };
+}
