@@ -1,7 +1,9 @@
 import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
 import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
-import { logger } from "../util/log.ts";
+import { errorType, logger } from "../util/log.ts";
+import { forgetWarning, warnOnce } from "../util/once.ts";
+import { stateOf } from "../util/resettable_state.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { serverLimitMs } from "./execute.ts";
 import { logStorageFailure } from "./storage_failure.ts";
@@ -12,6 +14,7 @@ const log = logger(["consuming"]);
  * longer timeout, so this leaves time for slow cursor reads.
  */
 const STALLED_MS = 900_000;
+const PRUNE_FAILED = "prune failed";
 
 /** Records the topics and versions that this consumer reads. */
 export async function announce({ name, storage, handlers, clock }: BoundConsumer): Promise<void> {
@@ -33,7 +36,7 @@ export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upk
     {
       name: "prune its inbox",
       everyMs: settings.prune ? settings.pruneEveryMs : Infinity,
-      run: (signal) => pruneInbox(consumer, signal),
+      run: (signal) => pruneInbox(consumer, Infinity, signal),
     },
   ];
   return new Upkeep(tasks.map((task) => ({ ...task, isDelayed: true })), clock, signal, (name, error) => {
@@ -41,15 +44,56 @@ export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upk
   });
 }
 
+/**
+ * Prunes for a consumer that has no worker, such as one for webhooks. A new process prunes at once, because it may not
+ * get a second call. It then waits for `pruneEvery`, unless expired rows may be left. Never rejects.
+ */
+export async function pruneInboxIfDue(
+  consumer: BoundConsumer,
+  maxBatches: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const { name, settings, clock } = consumer;
+  const schedule = stateOf(consumer, createPruneSchedule);
+  const now = clock.monotonic();
+  if (!settings.prune || now < schedule.dueAt || signal?.aborted) return;
+  // Set first, so that neither concurrent calls nor failures repeat the statement.
+  schedule.dueAt = now + settings.pruneEveryMs;
+  try {
+    const isFinished = await pruneInbox(consumer, maxBatches, signal);
+    if (!isFinished) schedule.dueAt = now;
+    forgetWarning(consumer, PRUNE_FAILED, null);
+  } catch (error) {
+    warnOnce(consumer, PRUNE_FAILED, null, () => {
+      log.warn(
+        "consumer {consumer} could not prune its inbox ({error}), and will try again. If its database role may not " +
+          "delete from the inbox, grant that right or set prune: false",
+        { consumer: name, error: errorType(error) },
+      );
+    });
+  }
+}
+
+/** `dueAt` is the monotonic time from which a call prunes. */
+function createPruneSchedule(): { dueAt: number } {
+  return { dueAt: -Infinity };
+}
+
+/** Deletes the rows whose window has ended, in a transaction per batch. Returns false if some may be left. */
 async function pruneInbox(
   { name, storage, settings, policy, clock }: BoundConsumer,
-  signal: AbortSignal,
-): Promise<void> {
+  maxBatches: number,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   let count = 0;
-  for (let pruned = Infinity; pruned >= settings.pruneBatchRows && !signal.aborted; count += pruned) {
-    pruned = await storage.inbox.prune(name, policy.windowMs, settings.pruneBatchRows, clock.now());
+  let isFinished = false;
+  for (let batches = 0; batches < maxBatches && !isFinished && !signal?.aborted; batches++) {
+    const pruned = await storage.inbox.prune(name, policy.windowMs, settings.pruneBatchRows, clock.now());
+    count += pruned;
+    isFinished = pruned < settings.pruneBatchRows;
   }
   if (count > 0) {
     log.info("consumer {consumer} pruned {count} messages older than its window", { consumer: name, count });
   }
+  return isFinished;
 }

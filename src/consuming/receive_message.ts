@@ -4,11 +4,15 @@ import { workerName } from "../util/worker_name.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { InboxClaims, type Worker } from "./worker.ts";
 import { type BoundConsumer, boundConsumerOf, type Consumer } from "./consumer.ts";
+import { pruneInboxIfDue } from "./maintenance.ts";
 import { receive } from "./receive.ts";
 import type { ConsumeOutcome } from "./report.ts";
 import { retry } from "./retry.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
+
+/** The most batches of expired rows that one call of `retryParked` deletes. */
+const MAX_PRUNE_BATCHES = 10;
 
 /** Options of {@linkcode receiveMessage}. */
 export interface ReceiveMessageOptions {
@@ -18,6 +22,7 @@ export interface ReceiveMessageOptions {
 
 /**
  * Passes one message to a consumer. Use it in tests and for sources without a `Subscription`, such as webhooks.
+ * Without `runConsumer`, also schedule {@linkcode retryParked}, which retries failed messages and prunes the inbox.
  *
  * @returns the outcome, after it is committed; acknowledge the message only then
  * @throws if the database is unreachable or the signal aborts; the message must be delivered again
@@ -79,6 +84,9 @@ export interface RetryParkedOptions {
  * Retries parked messages one at a time, earliest due first, until none is due. `runConsumer` does this continuously;
  * use this function in tests and scheduled jobs.
  *
+ * Unless the setting `prune` is false, it also deletes the ids that are older than the consumer's `window`: at most ten
+ * times `pruneBatchRows` (50,000) in a call. If that fails, it logs a warning and still resolves.
+ *
  * @returns the outcomes, in processing order
  * @throws the database's error if it is unreachable
  * @throws {MigrationsMissing} if the schema is too old; no handler has run
@@ -101,13 +109,20 @@ export async function retryParked(consumer: Consumer, options: RetryParkedOption
   if (!signal?.aborted) await bound.databaseCheck.requireOnce();
   const worker = new SingleCallWorker(bound, signal);
   const outcomes: ConsumeOutcome[] = [];
+  const prune = (maxBatches: number): Promise<void> =>
+    withOutboxName(bound.core?.name, () => pruneInboxIfDue(bound, maxBatches, signal));
   try {
     while (outcomes.length < limit && !signal?.aborted) {
       const [claimed] = await claimParked(bound, worker, 1);
       if (claimed === undefined) break;
-      using _claim = worker.claims.hold(claimed.fence);
-      outcomes.push(await withOutboxName(bound.core?.name, () => retry(bound, claimed, worker)));
+      {
+        using _claim = worker.claims.hold(claimed.fence);
+        outcomes.push(await withOutboxName(bound.core?.name, () => retry(bound, claimed, worker)));
+      }
+      // One batch goes early, because a steady stream of messages may keep this loop going until the signal aborts.
+      if (outcomes.length === 1) await prune(1);
     }
+    await prune(outcomes.length > 0 ? MAX_PRUNE_BATCHES - 1 : MAX_PRUNE_BATCHES);
   } catch (error) {
     throw await translateSchemaError(bound, error);
   } finally {

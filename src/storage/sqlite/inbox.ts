@@ -85,6 +85,12 @@ export class SqliteInbox extends SqlInbox implements StorageInbox {
     return new Set(heldMessages.decode(held!).map(({ id }) => id));
   }
 
+  override async prune(consumer: string, windowMs: number, limit: number, now?: Instant): Promise<number> {
+    const { expiredMessages } = this.#database.sql;
+    const expired = await this.#database.read(expiredMessages.bind({ consumer, windowMs, limit: 1, now }));
+    return expired.length === 0 ? 0 : await super.prune(consumer, windowMs, limit, now);
+  }
+
   /** SQLite cannot end another connection's transaction. */
   endStalled(): Promise<number> {
     return Promise.resolve(0);

@@ -27,6 +27,7 @@ import {
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { roleOf } from "../../../src/storage/mysql/roles.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
+import { retriesWithoutPruning } from "../../suite/consuming/pruning.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase, type MysqlDatabase, queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
@@ -141,6 +142,12 @@ describe("generated roles, MySQL", () => {
     await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
     assert.deepEqual([await count(login, "events"), await count(login, "dedupe_keys")], [0, 0]);
     assert.doesNotMatch(logs.everything, /denied|may not/i);
+  });
+
+  it("a consumer that may not delete from its inbox still retries", async () => {
+    const withoutDelete = (script: string) => script.replace(/, delete( on \S*inbox`? )/, "$1");
+    await using login = await loginAs("relay", withoutDelete);
+    await retriesWithoutPruning(login.storage);
   });
 
   it("neither role may create, alter or drop anything", async () => {

@@ -17,6 +17,7 @@ import { type FreshSchema, freshSchema, postgresUrls } from "../../support/datab
 import { startRelay } from "../../support/relay.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { retriesWithoutPruning } from "../../suite/consuming/pruning.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 
 const Kept = event<null>("orders.kept");
@@ -117,6 +118,13 @@ for (const { version, url } of postgresUrls()) {
       await assert.rejects(resume(relay, { receiver: "note" }), /permission denied/);
       await resume(owner, { receiver: "note" });
       assert.deepEqual(await deliverPending(relay), { succeeded: 1 });
+    });
+
+    it("a consumer that may not delete from its inbox still retries", async () => {
+      await using given = await Given.migrated(url);
+      await given.granted({ ...needed, inbox: ["select", "insert", "update"], dead_messages: ["select", "insert"] });
+      await using outbox = given.asRole();
+      await retriesWithoutPruning(outbox.storage);
     });
 
     it("the checked privileges suffice to deliver, dead-letter, prune and announce", async () => {

@@ -79,6 +79,12 @@ export async function comeDue(given: Given): Promise<void> {
   );
 }
 
+/** Makes every finished message older. */
+export async function age(given: Given, days: number): Promise<void> {
+  const earlier = given.hasIntegerTimes ? `${days * 86_400_000_000}` : `interval '${days} days'`;
+  await given.database.query(`update ${given.database.table("inbox")} set completed_at = completed_at - ${earlier}`);
+}
+
 /** Expires every lease. */
 export async function lapse(given: Given): Promise<void> {
   const past = given.hasIntegerTimes ? "1" : "now() - interval '1 hour'";

@@ -5,6 +5,7 @@ import { foreignCases } from "./interoperability.ts";
 import { operationsCases } from "./operations.ts";
 import { onceCases } from "./once.ts";
 import { outsideCases } from "./outside.ts";
+import { pruningCases } from "./pruning.ts";
 import { rankCases } from "./ranks.ts";
 import { readingCases } from "./reading.ts";
 import { rerunCases } from "./reruns.ts";
@@ -21,5 +22,6 @@ export const topics: Readonly<Record<string, Cases>> = {
   "other producers": foreignCases,
   "work outside of the database": outsideCases,
   "inbox operations": operationsCases,
+  "pruning without a worker": pruningCases,
   runConsumer: runningCases,
 };

@@ -4,14 +4,18 @@
  */
 import assert from "node:assert/strict";
 import {
+  type Consumer,
+  consumer,
   deliverPending,
   erase,
   event,
   fire,
+  handle,
   type Outbox,
   pruneEvents,
   type PruneEventsOptions,
   receiver,
+  retryParked,
 } from "../../../mod.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
@@ -60,6 +64,8 @@ const SCENARIOS = {
     await shop.cold(shop.orderAndErase, "eager");
     return await shop.cold(pruning(0));
   },
+  "empty retry of parked messages, cold": (shop) => shop.cold(retrying()),
+  "empty retry of parked messages, warm": (shop) => shop.warm(retrying()),
 } satisfies Record<string, (shop: Shop) => Promise<Cost>>;
 
 export type Scenario = keyof typeof SCENARIOS;
@@ -88,6 +94,16 @@ function delivering(succeeded: number): Call<Outbox> {
 
 function pruning(events: number, options?: PruneEventsOptions): Call<Outbox> {
   return async (outbox) => assert.deepEqual(await pruneEvents(outbox, options), { events, deliveries: events });
+}
+
+/** Keeps its consumer from one call to the next, as a warm process does. */
+function retrying(): Call<Outbox> {
+  const handlers = { "orders.placed": handle(Placed, () => {}) };
+  let billing: Consumer | undefined;
+  return async ({ storage }) => {
+    billing ??= consumer("billing", { storage, handlers, settings: { pruneEvery: { hours: 1 } } });
+    assert.deepEqual(await retryParked(billing), []);
+  };
 }
 
 /** The application, and a record of what it has done. */

@@ -7,7 +7,7 @@ import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, integers, micros, raw, sql, type SqlText } from "../sql.ts";
-import { lockFirst } from "./fragments/index_search.ts";
+import { findIds, lockFirst } from "./fragments/index_search.ts";
 import { deleteIds, idsOf, updateRows } from "./fragments/rows.ts";
 
 /** A row of `dead_messages`. */
@@ -89,22 +89,24 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
      * `finished`, `queue_at` is when the row ended. Dead rows are not in that phase: they stay, so that a redelivery is
      * a duplicate.
      */
-    pruneMessages: (session, { consumer, windowMs, limit, now }) =>
-      session.atomically(async (tx) => {
-        const expired = await lockFirst(tx, {
-          table: inbox,
-          alias: "message",
-          index: "queue",
-          where: sql`message.phase = 'finished'
-            and message.consumer = ${consumer}
-            and message.queue_at < ${clock(now)} - ${micros(windowMs)}`,
-          orderBy: "message.queue_at, message.id",
-          limit,
-          columns: { id: text("message.id") },
-        });
+    async pruneMessages(session, { consumer, windowMs, limit, now }) {
+      const search = {
+        table: inbox,
+        alias: "message",
+        index: "queue",
+        where: sql`message.phase = 'finished'
+          and message.consumer = ${consumer}
+          and message.queue_at < ${clock(now)} - ${micros(windowMs)}`,
+        orderBy: "message.queue_at, message.id",
+      };
+      // A read comes first, so that an empty prune needs neither a transaction nor its connection.
+      if ((await findIds(session, { ...search, limit: 1 })).length === 0) return [];
+      return await session.atomically(async (tx) => {
+        const expired = await lockFirst(tx, { ...search, limit, columns: { id: text("message.id") } });
         await deleteIds(tx, inbox, idsOf(expired));
         return expired;
-      }),
+      });
+    },
 
     /** Records what a consumer reads. `atomically` retries it if it deadlocks with another process of the consumer. */
     async announceConsumer(session, { consumer, reads, now }) {

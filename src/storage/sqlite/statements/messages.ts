@@ -1,12 +1,37 @@
 /** The statements with which operators and maintenance look after the inbox. Consumers' own are in `inbox.ts`. */
 import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
 import type { TopicVersions } from "../../sql/queries/inbox.ts";
+import type { ParameterSql } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
 
+const EXPIRY_PARAMETERS = {
+  consumer: parameter.text,
+  windowMs: parameter.duration,
+  limit: parameter.integer,
+  now: parameter.clock,
+};
+
 /** Builds the statements for dead messages, gaps, pruning and announcements. */
 export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, consumersSeen }: Tables) {
+  /**
+   * Selects the ids of a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery
+   * would add a second dead message. The index is named because, without statistics, SQLite would read all of the
+   * consumer's rows.
+   */
+  function oldestExpired({ consumer, windowMs, limit, now }: ParameterSql<typeof EXPIRY_PARAMETERS>): string {
+    return `
+      select expired.id
+      from ${inbox} expired indexed by ${inboxCompletedIndex}
+      where expired.completed_at is not null
+        and expired.completed_at < ${now} - ${windowMs}
+        and expired.consumer = ${consumer}
+        and expired.status <> 'dead'
+      order by expired.completed_at
+      limit ${limit}`;
+  }
+
   return {
     /**
      * Moves dead messages' content back to their inbox rows, and parks those for an immediate retry.
@@ -88,30 +113,18 @@ export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, co
         returning 1`,
     }),
 
-    /**
-     * Deletes a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery would add
-     * a second dead message. The index is named because, without statistics, SQLite would read all of the consumer's
-     * rows.
-     */
+    /** Returns a row for each one that a prune would delete. It only reads, so an empty prune takes no write lock. */
+    expiredMessages: statement({
+      parameters: EXPIRY_PARAMETERS,
+      sql: (expiry) => `select 1 from (${oldestExpired(expiry)})`,
+    }),
+
+    /** Deletes a consumer's oldest rows whose deduplication window has ended. */
     pruneMessages: statement({
-      parameters: {
-        consumer: parameter.text,
-        windowMs: parameter.duration,
-        limit: parameter.integer,
-        now: parameter.clock,
-      },
-      sql: ({ consumer, windowMs, limit, now }) => `
+      parameters: EXPIRY_PARAMETERS,
+      sql: (expiry) => `
         delete from ${inbox}
-        where id in (
-          select expired.id
-          from ${inbox} expired indexed by ${inboxCompletedIndex}
-          where expired.completed_at is not null
-            and expired.completed_at < ${now} - ${windowMs}
-            and expired.consumer = ${consumer}
-            and expired.status <> 'dead'
-          order by expired.completed_at
-          limit ${limit}
-        )
+        where id in (${oldestExpired(expiry)})
         returning 1`,
     }),
 

@@ -46,7 +46,8 @@ describe("libSQL: background writes never block the application", () => {
         assert.equal(await storage.inbox.bury(aMessage("a"), burial), false);
         const lease = { worker: "a", leaseMs: 60_000, maxAttempts: 1 };
         assert.ok(await storage.transaction((tx) => storage.inbox.hold(tx, aMessage("b"), lease)));
-        await storage.inbox.prune("billing", 0, 10);
+        await storage.transaction((tx) => storage.inbox.begin(tx, aMessage("c"), 60_000, 1n));
+        assert.equal(await storage.inbox.prune("billing", 0, 10), 1);
       });
       assert.equal(await count(client, "owed_dead_messages"), 1);
 
