@@ -97,6 +97,11 @@ export interface ConsumerOptions<Client = unknown> {
   /**
    * Returns a message's rank within its key, such as an order's revision. A message ranked below the highest so far is
    * skipped as stale; an equal rank is processed. Messages without a rank or key are not compared.
+   *
+   * Use it only if a key's highest-ranked message is enough by itself. Topics share each key's rank, but no broker
+   * keeps order across topics: a cancellation can overtake its order, which is then skipped. Publish both to one topic,
+   * or throw `NotYet` from the cancellation's handler until the order exists. With `site: "outside"`, `NotYet` does not
+   * help, because the rank is stored before the handler runs.
    */
   readonly rank?: (message: RankedMessage) => number | bigint | undefined;
   /**
@@ -120,7 +125,8 @@ export interface ConsumerOptions<Client = unknown> {
   readonly timeout?: Duration | null;
   /**
    * How long processed message ids are kept for deduplication. A later duplicate is processed again, so choose more
-   * than the longest retention or replay period upstream. Default: the setting `retention`, 90 days.
+   * than the longest retention or replay period upstream. `runConsumer` and `retryParked` delete older ids.
+   * Default: the setting `retention`, 90 days.
    */
   readonly window?: Duration;
   /**

@@ -24,6 +24,8 @@ export interface BrokerHarness {
   away(): Broker;
   /** Whether redelivered messages are flagged. */
   readonly marksRedelivery: boolean;
+  /** Whether a new consumer gets the messages that were published before its first start. */
+  readonly keepsPast: boolean;
   /** Whether a worker that joins can cause messages to be delivered again, as a Kafka rebalance does. */
   readonly rebalances?: boolean;
 }
@@ -96,7 +98,7 @@ export async function worker(
 }
 
 /** The conformance tests for every broker. */
-export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: BrokerHarness): void {
+export function brokerSuite({ name, open, away, marksRedelivery, keepsPast, rebalances }: BrokerHarness): void {
   describe(`a topic of ${name}`, () => {
     it("preserves the id, topic, key, headers and body", async () => {
       await using place = await open();
@@ -158,6 +160,36 @@ export function brokerSuite({ name, open, away, marksRedelivery, rebalances }: B
       await send(place.broker, message(1), message(2));
       await using one = await worker(place, "search");
       await waitFor(() => one.taken.length === 2, { what: "both messages" });
+    });
+
+    it(`gives a consumer that is added later ${keepsPast ? "all" : "none"} of the earlier messages`, async () => {
+      await using place = await open();
+      await using first = await worker(place, "search");
+      // One key keeps the order, so that no earlier message can follow the last.
+      await send(place.broker, message(1, { key: "order-1" }), message(2, { key: "order-1" }));
+      await waitFor(() => first.taken.length === 2, { what: "the earlier messages" });
+      await using added = await worker(place, "billing");
+      await send(place.broker, message(3, { key: "order-1" }));
+      await waitFor(() => added.bodies.includes(3), { what: "the last message" });
+      assert.deepEqual(added.bodies, keepsPast ? [1, 2, 3] : [3]);
+    });
+
+    it("lets a key's message overtake an earlier one that waits in another topic", async () => {
+      await using place = await open();
+      const backlog = Promise.withResolvers<void>();
+      await using one = await worker(place, "search", {
+        topics: ["order.placed", "order.cancelled"],
+        receive: ({ topic }) => topic === "order.placed" ? backlog.promise : undefined,
+      });
+      try {
+        await send(place.broker, message("backlog", { key: "order-1" }), message("placed", { key: "order-1" }));
+        await send(place.broker, message("cancelled", { key: "order-1", topic: "order.cancelled" }));
+        await waitFor(() => one.taken.length === 1, { what: "the cancellation" });
+      } finally {
+        backlog.resolve();
+      }
+      await waitFor(() => one.taken.length === 3, { what: "the backlog" });
+      assert.deepEqual(one.bodies, ["cancelled", "backlog", "placed"]);
     });
 
     it("redelivers a message that was not handled", async () => {

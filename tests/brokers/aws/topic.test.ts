@@ -39,6 +39,7 @@ describe("the broker contract", { skip }, () => {
   brokerSuite({
     name: "SNS and SQS",
     marksRedelivery: true,
+    keepsPast: false,
     open: () => Promise.resolve(new AwsFixture(moto.url)),
     away: () => snsBroker(clientsAt(`http://127.0.0.1:${(refusing.address() as AddressInfo).port}`).sns),
   });

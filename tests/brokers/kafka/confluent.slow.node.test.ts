@@ -53,6 +53,7 @@ describe("Confluent's Kafka client", { skip, concurrency: 4 }, () => {
   brokerSuite({
     name: "Kafka's mock with Confluent's client",
     marksRedelivery: false,
+    keepsPast: true,
     rebalances: true,
     open: () => Promise.resolve(openPlace()),
     away: () => kafkaBroker(confluent("127.0.0.1:1").producer()),

@@ -126,6 +126,7 @@ for (const [name, options] of Object.entries(CLIENT_OPTIONS)) {
   brokerSuite({
     name,
     marksRedelivery: false,
+    keepsPast: true,
     rebalances: true,
     open: () => Promise.resolve(new Fixture(options)),
     away: () => kafkaBroker(producerOf(client("127.0.0.1:1"))),

@@ -21,6 +21,7 @@ for (const connection of CLIENT_OPTIONS) {
   brokerSuite({
     name: `NATS with ${JSON.stringify(connection)}`,
     marksRedelivery: true,
+    keepsPast: true,
     open: () => Promise.resolve(new NatsFixture({ connection })),
     away: () => {
       const nobody = { servers: "nats://127.0.0.1:1", user: "guest", pass: "s3cret", reconnect: false };

@@ -68,6 +68,7 @@ for (const [name, create] of Object.entries(CLIENTS)) {
   brokerSuite({
     name,
     marksRedelivery: true,
+    keepsPast: false,
     open: () => Promise.resolve(create()),
     away: () =>
       rabbitmqBroker(async () => await (await connect("amqp://guest:s3cret@127.0.0.1:1")).createConfirmChannel()),

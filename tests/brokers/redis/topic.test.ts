@@ -115,6 +115,7 @@ for (const options of CLIENT_OPTIONS) {
   brokerSuite({
     name: `Redis with ${JSON.stringify(options)}`,
     marksRedelivery: true,
+    keepsPast: true,
     async open() {
       const place = new Fixture(url, options);
       // Without an offline queue, an earlier send is an outage.

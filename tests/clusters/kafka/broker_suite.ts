@@ -7,6 +7,7 @@ export function kafkaBrokerSuite(client: KafkaClient, cluster: () => Promise<Kra
   brokerSuite({
     name: `Kafka with ${client.name}`,
     marksRedelivery: false,
+    keepsPast: true,
     rebalances: true,
     open: async () => openPlace(client, (await cluster()).brokers),
     away: () => client.broker(["127.0.0.1:1"]),
