@@ -7,6 +7,7 @@ import { redisBroker, type RedisConnection } from "../../../src/brokers/redis/mo
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { startRelay } from "../../support/relay.ts";
+import { readText } from "../../support/source_files.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { fullRedisSuite } from "./full_suite.ts";
@@ -69,4 +70,17 @@ it("a full Redis is still an outage for a user who may not trim, and the error s
     send(broker, message(1)),
     /^BrokerUnavailable: .*OOM.*"facts:order\.placed" could not be trimmed to maxLength \(.*NOPERM/,
   );
+});
+
+it("the guide's XTRIM makes room when the large stream is not published to", async () => {
+  await using server = await startRedis(DEBIAN);
+  const fill = `for _ = 1, 300000 do redis.call("XADD", KEYS[1], "*", "body", string.rep("x", 100)) end`;
+  await server.client.eval(fill, 1, "facts:order.placed");
+  await server.configure("maxmemory", "25mb");
+  const broker = redisBroker(server.connect());
+  const shipped = message(1, { topic: "order.shipped" });
+  await assert.rejects(send(broker, shipped), /^BrokerUnavailable: .*shorten other streams with XTRIM/);
+  const [, args] = /^redis-cli XTRIM (.+)$/m.exec(readText("docs/messaging/brokers.md"))!;
+  await server.client.call("XTRIM", ...args!.split(" "));
+  await send(broker, shipped);
 });

@@ -99,7 +99,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
           and message.queue_at < ${clock(now)} - ${micros(windowMs)}`,
         orderBy: "message.queue_at, message.id",
       };
-      // A read comes first, so that an empty prune needs neither a transaction nor its connection.
+      // A read comes first, so that an empty prune opens no transaction.
       if ((await findIds(session, { ...search, limit: 1 })).length === 0) return [];
       return await session.atomically(async (tx) => {
         const expired = await lockFirst(tx, { ...search, limit, columns: { id: text("message.id") } });
