@@ -54,9 +54,12 @@ export interface Settings {
    * cheaper but leaves no history. Other outcomes always keep their row. Default true.
    */
   readonly keepSettled?: boolean;
-  /** Whether idle relays delete events whose retention has ended. Default true. */
+  /**
+   * Whether idle relays delete events whose retention has ended, and consumers delete the ids that are older than
+   * their `window`. Default true.
+   */
   readonly prune?: boolean;
-  /** Minimum interval between a relay's prunes, and the delay before its first. Default 60 seconds. */
+  /** Minimum interval between prunes, and the delay before a relay's or running consumer's first. Default 60 seconds. */
   readonly pruneEvery?: Duration;
   /** Rows (deliveries and events) that one transaction of a prune deletes, 1 to 1000000. Default 5000. */
   readonly pruneBatchRows?: number;
