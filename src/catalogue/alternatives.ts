@@ -21,7 +21,7 @@ export function alternativesOf(root: JsonSchema, schema: JsonSchema): JsonSchema
 }
 
 /** The values of a schema's `const` or `enum`; empty if it has neither. */
-export function literalsOf(schema: JsonSchema): readonly unknown[] {
+function literalsOf(schema: JsonSchema): readonly unknown[] {
   return "const" in schema ? [schema.const] : listOf(schema.enum) ?? [];
 }
 

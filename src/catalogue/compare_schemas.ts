@@ -1,7 +1,6 @@
-import { alternativesOf } from "./alternatives.ts";
 import { compareConstraints } from "./compare_constraints.ts";
 import { propertiesOf, resolveRef, typeOf } from "./fields.ts";
-import { type Pair, pairAlternatives, tagsOf } from "./pair_alternatives.ts";
+import { type Alternative, type Pair, pairAlternatives, taggedAlternativesOf } from "./pair_alternatives.ts";
 import type { JsonSchema } from "./payload_schema.ts";
 import { isBreaking, type SchemaChange } from "./schema_change.ts";
 
@@ -13,15 +12,16 @@ import { isBreaking, type SchemaChange } from "./schema_change.ts";
  * adding an optional field is not a change.
  */
 export function compareSchemas(before: JsonSchema, after: JsonSchema): SchemaChange[] {
-  const changes = new Comparison(before, after).changes(before, after, "");
+  // An estimate pairs the unions inside its alternatives by type, tag and order alone, so estimates do not multiply.
+  const estimate: Estimate = ({ from, to }) =>
+    new Comparison(before, after, () => []).changes(from.schema, to.schema, "");
+  const changes = new Comparison(before, after, estimate).changes(before, after, "");
   // Several variants of a union often have the same change.
   return [...new Map(changes.map((change) => [JSON.stringify(change), change])).values()];
 }
 
-/** With empty documents, every `$ref` resolves to "anything". */
-function estimate({ from, to }: Pair): SchemaChange[] {
-  return new Comparison({}, {}).changes(from, to, "");
-}
+/** Lists the changes that a pair of alternatives would have, to choose among several partners. */
+type Estimate = (pair: Pair) => SchemaChange[];
 
 /** Remembers pairs of schemas. */
 class VisitedPairs {
@@ -39,24 +39,26 @@ class VisitedPairs {
 class Comparison {
   readonly #before: JsonSchema;
   readonly #after: JsonSchema;
+  readonly #estimate: Estimate;
   // A part that several `$ref`s name is compared once, and reported at its first path. That also ends recursion.
   readonly #visitedSchemas = new VisitedPairs();
   readonly #visitedAlternatives = new VisitedPairs();
 
-  constructor(before: JsonSchema, after: JsonSchema) {
+  constructor(before: JsonSchema, after: JsonSchema, estimate: Estimate) {
     this.#before = before;
     this.#after = after;
+    this.#estimate = estimate;
   }
 
   /** Compares two schemas as unions. A schema that is no union has one alternative. */
   changes(before: unknown, after: unknown, path: string): SchemaChange[] {
     const [old, now] = [resolveRef(this.#before, before), resolveRef(this.#after, after)];
     if (!this.#visitedSchemas.add(old, now)) return [];
-    const [oldOptions, newOptions] = [alternativesOf(this.#before, old), alternativesOf(this.#after, now)];
-    const { pairs, lost, added } = pairAlternatives(oldOptions, newOptions, estimate);
+    const [oldOptions, newOptions] = [taggedAlternativesOf(this.#before, old), taggedAlternativesOf(this.#after, now)];
+    const { pairs, lost, added } = pairAlternatives(oldOptions, newOptions, this.#estimate);
     // Visit all the pairs before any of their fields, so that a recursive union is reported at its shortest path.
-    const unvisited = pairs.filter(({ from, to }) => this.#visitedAlternatives.add(from, to));
-    const changes = unvisited.flatMap(({ from, to }) => this.#alternatives(from, to, path));
+    const unvisited = pairs.filter(({ from, to }) => this.#visitedAlternatives.add(from.schema, to.schema));
+    const changes = unvisited.flatMap(({ from, to }) => this.#alternatives(from.schema, to.schema, path));
     if (lost.length > 0) {
       changes.push({ kind: "tightened", path, what: `it can no longer be ${describe(this.#before, lost)}` });
     } else if (added.length > 0) {
@@ -200,10 +202,10 @@ function compareRequiredKeys(old: JsonSchema, now: JsonSchema, path: string): Sc
 }
 
 /** Names alternatives by their types, and a variant also by its first tag. */
-function describe(root: JsonSchema, alternatives: readonly JsonSchema[]): string {
-  return alternatives.map((alternative) => {
-    const [[tag, values] = []] = tagsOf(alternative);
-    const type = typeOf(root, alternative);
+function describe(root: JsonSchema, alternatives: readonly Alternative[]): string {
+  return alternatives.map(({ schema, tags }) => {
+    const [[tag, values] = []] = tags;
+    const type = typeOf(root, schema);
     return tag === undefined ? type : `${type} with ${tag} ${typeOf(root, { enum: values })}`;
   }).join(" or ");
 }

@@ -78,7 +78,11 @@ function schemaNotes(name: string, old: Version | undefined, now: Version): stri
   if (!old?.schema || !now.schema) return [];
   const changes = compareSchemas(old.schema, now.schema);
   const reportedPaths = new Set(changes.filter(isBreaking).map(({ path }) => path));
-  return changes.filter(({ path }) => !reportedPaths.has(path)).map(({ kind, path, what }) => {
+  // Beside a breaking change, a lifted limit is usually only the other half of that change.
+  const noted = changes.filter(({ kind, path }) =>
+    kind === "uncertain" || (kind === "relaxed" && !reportedPaths.has(path))
+  );
+  return noted.map(({ kind, path, what }) => {
     const change = `${name}${path === "" ? "" : ` ${path}`}: ${what}`;
     return kind === "relaxed"
       ? `${change}. The earlier schema rejects such values, so deploy its readers first`

@@ -129,7 +129,7 @@ function compared(before: unknown, after: Catalogue, file: string): BreakingChan
   }
 }
 
-const CAVEAT = "Changes to a field's meaning cannot be detected, nor those to custom checks and transforms.";
+const CAVEAT = "Changes to a field's meaning cannot be detected, nor those to custom checks, transforms or coercion.";
 
 /** Formats breaking changes for a terminal. */
 export function textOf(broken: readonly BreakingChange[]): string[] {

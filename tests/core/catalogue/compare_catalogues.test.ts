@@ -185,6 +185,28 @@ describe("breaking change detection", () => {
     assert.deepEqual(schemas(before, tagged("a", "b", "c")), ["change a field's meaning: kind"]);
   });
 
+  it("reports merged variants that allow a new combination of tags", () => {
+    const reply = (status: string[], code: number[]) => z.object({ status: z.enum(status), code: z.literal(code) });
+    const before = z.union([reply(["ok"], [200]), reply(["error"], [500])]);
+    assert.deepEqual([...new Set(schemas(before, reply(["ok", "error"], [200, 500])))], [
+      "change a field's meaning: status",
+      "change a field's meaning: code",
+    ]);
+  });
+
+  it("tells variants apart that differ only behind a reference", () => {
+    const parts = [
+      [z.object({ email: z.string() }), z.object({ name: z.string() })],
+      [z.literal("card"), z.literal("bank")],
+      [z.array(z.string()), z.array(z.int())],
+    ];
+    for (const pair of parts) {
+      const variants = pair.map((part, index) => z.object({ by: part.meta({ id: `Part${index}` }) }));
+      const noted = variants.map((variant) => variant.extend({ note: z.string().optional() }));
+      for (const after of [noted, noted.toReversed()]) assert.deepEqual(schemas(z.union(variants), z.union(after)), []);
+    }
+  });
+
   it("reports each change once in a recursive union of many variants", () => {
     const steps = (first: z.ZodType): z.ZodType => {
       const variants = Array.from({ length: 20 }, (_, index) =>
