@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import type { RedisOptions } from "ioredis";
-import { createOutbox, event, fireAll, outboxHealth, publish } from "../../../mod.ts";
+import { anyEvent, createOutbox, event, fireAll, outboxHealth, publish } from "../../../mod.ts";
 import { redisBroker, type RedisConnection } from "../../../src/brokers/redis/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -39,27 +39,33 @@ fullRedisSuite(`Redis with ${JSON.stringify(OPTIONS)}`, async () => {
   return { ...server, connect: () => server.connect(OPTIONS) };
 });
 
-it("a relay with a lowered maxLength resumes every topic, although only one has filled Redis", async () => {
-  await using server = await startRedis(DEBIAN);
-  await recordLogs();
-  const client = server.connect({ keyPrefix: "app:" });
-  const history = client.pipeline();
-  for (let n = 0; n < 10_000; n++) history.xadd("facts:order.placed", "*", "body", "x".repeat(1000));
-  await history.exec();
-  await server.configure("maxmemory", "8mb");
+for (const subscribed of ["a list of events", "anyEvent"]) {
+  it(`a lowered maxLength resumes a publisher of ${subscribed}, although no message waits for the full topic`, async () => {
+    await using server = await startRedis(DEBIAN);
+    await recordLogs();
+    const client = server.connect({ keyPrefix: "app:" });
+    const history = client.pipeline();
+    for (let n = 0; n < 10_000; n++) history.xadd("facts:order.placed", "*", "body", "x".repeat(1000));
+    for (let n = 0; n < 3000; n++) history.xadd("facts:of.another.service", "*", "body", "x");
+    await history.exec();
+    await server.configure("maxmemory", "8mb");
 
-  const [Placed, Shipped] = [event<null>("order.placed"), event<null>("order.shipped")];
-  const publisher = publish(redisBroker(client, { maxLength: 1000 }), [Placed, Shipped]);
-  await using outbox = createOutbox({
-    storage: libsqlStorage(createClient({ url: ":memory:" })),
-    receivers: [publisher],
+    const [Placed, Shipped] = [event<null>("order.placed"), event<null>("order.shipped")];
+    const events = [Placed, Shipped];
+    const publisher = publish(redisBroker(client, { maxLength: 1000 }), subscribed === "anyEvent" ? anyEvent : events);
+    await using outbox = createOutbox({
+      storage: libsqlStorage(createClient({ url: ":memory:" })),
+      receivers: [publisher],
+      events,
+    });
+    await outbox.transaction((tx) => fireAll(tx, [Shipped(null), Shipped(null)]));
+    await using _relay = await startRelay(outbox);
+    await waitFor(async () => (await outboxHealth(outbox)).owed === 0, { what: "the events to be published" });
+    assert.ok(await client.xlen("facts:order.shipped") >= 2);
+    assert.equal(await client.xlen("facts:of.another.service"), 3000);
+    assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ status }) => status), ["succeeded", "succeeded"]);
   });
-  await outbox.transaction((tx) => fireAll(tx, [Shipped(null), Shipped(null), Placed(null)]));
-  await using _relay = await startRelay(outbox);
-  await waitFor(async () => (await outboxHealth(outbox)).owed === 0, { what: "the events to be published" });
-  assert.ok(await client.xlen("facts:order.shipped") >= 2);
-  assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ status }) => status), Array(3).fill("succeeded"));
-});
+}
 
 it("a full Redis is still an outage for a user who may not trim, and the error says so", async () => {
   await using server = await startRedis(DEBIAN);
