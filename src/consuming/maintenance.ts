@@ -1,3 +1,4 @@
+import { ambient, isAnyOpen } from "../firing/ambient.ts";
 import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
 import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
@@ -36,7 +37,7 @@ export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal): Upk
     {
       name: "prune its inbox",
       everyMs: settings.prune ? settings.pruneEveryMs : Infinity,
-      run: (signal) => pruneInbox(consumer, Infinity, signal),
+      run: (signal) => pruneInbox(consumer, consumer.policy.windowMs, Infinity, signal),
     },
   ];
   return new Upkeep(tasks.map((task) => ({ ...task, isDelayed: true })), clock, signal, (name, error) => {
@@ -53,21 +54,23 @@ export async function pruneInboxIfDue(
   maxBatches: number,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const { name, settings, clock } = consumer;
+  const { name, settings, policy, clock } = consumer;
   const schedule = stateOf(consumer, createPruneSchedule);
   const now = clock.monotonic();
   if (!settings.prune || now < schedule.dueAt || signal?.aborted) return;
+  // The caller's transaction may hold the write lock or the last connection.
+  if (isAnyOpen(ambient()?.transaction)) return;
   // Set first, so that neither concurrent calls nor failures repeat the statement.
   schedule.dueAt = now + settings.pruneEveryMs;
   try {
-    const isFinished = await pruneInbox(consumer, maxBatches, signal);
+    const isFinished = await pruneInbox(consumer, policy.singleCallWindowMs, maxBatches, signal);
     if (!isFinished) schedule.dueAt = now;
     forgetWarning(consumer, PRUNE_FAILED, null);
   } catch (error) {
     warnOnce(consumer, PRUNE_FAILED, null, () => {
       log.warn(
         "consumer {consumer} could not prune its inbox ({error}), and will try again. If its database role may not " +
-          "delete from the inbox, grant that right or set prune: false",
+          "delete from the inbox, grant that right, or set prune: false, which on an outbox also keeps its events",
         { consumer: name, error: errorType(error) },
       );
     });
@@ -81,14 +84,15 @@ function createPruneSchedule(): { dueAt: number } {
 
 /** Deletes the rows whose window has ended, in a transaction per batch. Returns false if some may be left. */
 async function pruneInbox(
-  { name, storage, settings, policy, clock }: BoundConsumer,
+  { name, storage, settings, clock }: BoundConsumer,
+  windowMs: number,
   maxBatches: number,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   let count = 0;
   let isFinished = false;
   for (let batches = 0; batches < maxBatches && !isFinished && !signal?.aborted; batches++) {
-    const pruned = await storage.inbox.prune(name, policy.windowMs, settings.pruneBatchRows, clock.now());
+    const pruned = await storage.inbox.prune(name, windowMs, settings.pruneBatchRows, clock.now());
     count += pruned;
     isFinished = pruned < settings.pruneBatchRows;
   }

@@ -1,7 +1,7 @@
 import type { Outbox } from "../core.ts";
 import type { Backoff } from "../declaration/receiver_options.ts";
 import { rejectUnknownOptions, requireInteger, show } from "../util/validation.ts";
-import type { ResolvedSettings, Settings } from "../declaration/settings.ts";
+import { DEFAULT_RETENTION_MS, type ResolvedSettings, type Settings } from "../declaration/settings.ts";
 import { DecodeError } from "../messaging/content.ts";
 import type { MessageDecoder } from "../messaging/decoder.ts";
 import { errorText } from "../retry/error_text.ts";
@@ -126,7 +126,7 @@ export interface ConsumerOptions<Client = unknown> {
   /**
    * How long processed message ids are kept for deduplication. A later duplicate is processed again, so choose more
    * than the longest retention or replay period upstream. `runConsumer` and `retryParked` delete older ids.
-   * Default: the setting `retention`, 90 days.
+   * Default: the setting `retention`, 90 days; for `retryParked`, never less than 90 days.
    */
   readonly window?: Duration;
   /**
@@ -160,6 +160,8 @@ export interface ConsumerPolicy {
   readonly leaseMs: number;
   readonly timeoutMs: number | null;
   readonly windowMs: number;
+  /** The window by which `retryParked` prunes. */
+  readonly singleCallWindowMs: number;
   readonly isOutside: boolean;
   /** Throws only `DecodeError`. */
   readonly decode: MessageDecoder | undefined;
@@ -203,6 +205,7 @@ export function policyOf(name: string, options: ConsumerOptions, settings: Resol
       `Cannot make consumer "${name}": backoff.cap (${capMs} ms) must be at least backoff.base (${baseMs} ms)`,
     );
   }
+  const windowMs = window === undefined ? settings.retentionMs : longDuration(window, 1, of("window"));
   return Object.freeze({
     rank,
     current,
@@ -213,7 +216,9 @@ export function policyOf(name: string, options: ConsumerOptions, settings: Resol
     giveUpAfterMs: giveUpAfter === undefined ? undefined : longDuration(giveUpAfter, 1, of("giveUpAfter")),
     leaseMs: optional(lease, of("lease")) ?? settings.leaseMs,
     timeoutMs: timeout === null ? null : optional(timeout, of("timeout")) ?? settings.timeoutMs,
-    windowMs: window === undefined ? settings.retentionMs : longDuration(window, 1, of("window")),
+    windowMs,
+    // A short `retention` is meant for events, and has never made a consumer without a worker forget ids sooner.
+    singleCallWindowMs: window === undefined ? Math.max(windowMs, DEFAULT_RETENTION_MS) : windowMs,
     isOutside: site === "outside",
     decode: decode && withDecodeErrors(decode, of("decode")),
     exactDecimals,

@@ -7,7 +7,7 @@ import { rejectUnknownOptions, requireInteger, show } from "../util/validation.t
 export const DEFAULT_CONCURRENCY = 10;
 
 /** Default of the `retention` setting. */
-const DEFAULT_RETENTION_MS = 90 * 86_400_000;
+export const DEFAULT_RETENTION_MS: number = 90 * 86_400_000;
 
 /** Upper limit of `pruneBatchRows`. */
 export const MAX_PRUNE_ROWS = 1_000_000;

@@ -70,6 +70,17 @@ export const pruningCases: Cases = {
     assert.deepEqual([await receiveMessage(one, recent), await receiveMessage(one, old)], ["duplicate", "processed"]);
   },
 
+  "retryParked keeps ids for 90 days despite a short retention, unless the window is short too": async (given) => {
+    const one = message();
+    const settings = { retention: { days: 1 } };
+    await receiveMessage(cold(given), one);
+    await age(given, 89);
+    await retryParked(cold(given, settings));
+    assert.equal(await receiveMessage(cold(given), one), "duplicate");
+    await retryParked(billing(given, () => {}, { settings, window: { days: 1 } }));
+    assert.equal(await rowsOf(given), 0);
+  },
+
   "retryParked deletes nothing with prune: false, a longer window or an aborted signal": async (given) => {
     await expired(given, 2);
     await retryParked(cold(given, { prune: false }));
