@@ -12,7 +12,7 @@ export interface OwedVersion {
 export interface DeferringDestination {
   /** Empty for the deliveries that have no target. */
   readonly target: string;
-  /** Since when its oldest owed delivery has been due, in milliseconds since 1970. */
+  /** Since when the oldest of those deliveries has been due, in milliseconds since 1970. */
   readonly oldestMs: number;
   /** The class of the error that deferred the examined delivery. */
   readonly errorName: string;
@@ -20,7 +20,7 @@ export interface DeferringDestination {
 
 /** Which destinations and deferrals `deferringDestinations` considers. */
 export interface DeferralLimits {
-  /** Only destinations with a delivery that has been due since this time or earlier. */
+  /** Only deliveries that have been due since this time or earlier. */
   readonly owedBefore: Instant;
   /** Only deferrals whose retry is later than this time. */
   readonly retryAfter: Instant;
@@ -63,7 +63,7 @@ export interface StorageWaits {
   /** The oldest examined delivery that waits in a task queue, even if its lease has lapsed, or null. */
   oldestTask(receiverKey: string, now?: Instant): Promise<Pick<Fence, "id" | "claimedBy"> | null>;
   /**
-   * May read all of the receiver's owed deliveries, but the attempt history of only one for each destination: the newest
+   * Reads the end of the receiver's queue, and the attempt history of only one delivery for each destination: the newest
    * that has failed without using any attempt, or else the newest that has failed.
    */
   deferringDestinations(receiverKey: string, limits: DeferralLimits): Promise<DeferringDestination[]>;

@@ -29,7 +29,7 @@ export interface DeferredBacklog {
   readonly receiverKey: string;
   /** Those targets, the furthest behind first. Empty if the deliveries have none. */
   readonly targets: readonly string[];
-  /** How long their oldest delivery has been owed, in milliseconds. */
+  /** How long their oldest deferred delivery has been owed, in milliseconds. */
   readonly waitedMs: number;
   /** Names the errors' classes, but not their messages, which may quote a payload. */
   readonly cause: string;
@@ -78,7 +78,9 @@ function reportsOutage(relay: LiveRelay, receiverKey: string): boolean {
 
 function summarize(receiverKey: string, destinations: readonly DeferringDestination[], nowMs: number): DeferredBacklog {
   const oldestFirst = destinations.toSorted((a, b) => a.oldestMs - b.oldestMs || compareStrings(a.target, b.target));
-  const causes = new Set(oldestFirst.map(({ errorName }) => REFUSALS.get(errorName) ?? errorName));
+  const causes = new Set(
+    oldestFirst.map(({ errorName }) => REFUSALS.get(errorName) ?? `the last error was ${errorName}`),
+  );
   return {
     receiverKey,
     targets: oldestFirst.map(({ target }) => target).filter((target) => target !== ""),

@@ -1,4 +1,3 @@
-import type { Instant } from "../../util/instant.ts";
 import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../waits.ts";
 import { epochMs, instant, integer, nullable, text } from "./columns.ts";
 import { dueSince, eventColumnOf } from "./fragments.ts";
@@ -28,22 +27,6 @@ export function waitsOn(runner: Runner): StorageWaits {
       select * from (${firstRows(receiverKey, "due", now)}) due
       union all
       select * from (${firstRows(receiverKey, "later", now)}) later`;
-  }
-
-  /** Whether the receiver has a failed delivery whose retry is later than this time. */
-  async function hasRetryLaterThan(receiverKey: string, time: Instant): Promise<boolean> {
-    const failed = await reader().rows({
-      sql: (columns) =>
-        sql`
-          select ${columns}
-          from ${db.owed}
-            and delivery.receiver_key = ${receiverKey}
-            and ${db.queueAt("delivery")} > ${time}
-            and delivery.status = 'failed'
-          limit 1`,
-      columns: { id: text("delivery.id") },
-    });
-    return failed.length > 0;
   }
 
   return {
@@ -83,10 +66,7 @@ export function waitsOn(runner: Runner): StorageWaits {
     },
 
     async deferringDestinations(receiverKey, { owedBefore, retryAfter }) {
-      // This reads only the end of the queue, and saves grouping a large backlog that has no failures.
-      if (!await hasRetryLaterThan(receiverKey, retryAfter)) return [];
       const target = db.grouped("delivery.target");
-      const isFailing = sql`delivery.status = 'failed' and delivery.available_at > ${retryAfter}`;
       // A subquery, because a join could start by scanning the deliveries.
       const ofLastFailure = (path: readonly string[]): Sql =>
         sql`(
@@ -100,17 +80,19 @@ export function waitsOn(runner: Runner): StorageWaits {
             select ${columns}
             from (
               select ${target.value} as target,
-                min(${dueSince("delivery")}) as oldest,
                 coalesce(
-                  max(case when ${isFailing} and delivery.attempts = 0 then delivery.id end),
-                  max(case when ${isFailing} then delivery.id end)
-                ) as examined_id
+                  min(case when delivery.attempts = 0 then ${dueSince("delivery")} end),
+                  min(${dueSince("delivery")})
+                ) as oldest,
+                coalesce(max(case when delivery.attempts = 0 then delivery.id end), max(delivery.id)) as examined_id
               from ${db.owed}
                 and delivery.receiver_key = ${receiverKey}
+                and ${db.queueAt("delivery")} > ${retryAfter}
+                and delivery.status = 'failed'
+                and ${dueSince("delivery")} <= ${owedBefore}
               group by ${target.key}
             ) destination
-            where destination.oldest <= ${owedBefore}
-              and ${ofLastFailure(["outcome"])} = 'deferred'`,
+            where ${ofLastFailure(["outcome"])} = 'deferred'`,
         columns: {
           target: text("destination.target"),
           oldestMs: epochMs("destination.oldest"),

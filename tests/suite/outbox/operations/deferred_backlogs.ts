@@ -118,7 +118,9 @@ export const deferredBacklogCases: Cases = {
     const outbox = given.outbox([publish({ name: "nats", send }, OrderPlaced)]);
     await given.fire(outbox, order());
     await deliverPending(outbox);
-    assert.deepEqual(await described(outbox, later({ minutes: 2 })), [finding("publish.nats", "BrokerUnavailable")]);
+    assert.deepEqual(await described(outbox, later({ minutes: 2 })), [
+      finding("publish.nats", "the last error was BrokerUnavailable"),
+    ]);
   },
 
   "a deferred backlog is judged by the last attempt, and not hidden by newer ordinary failures": async (given) => {
@@ -138,6 +140,23 @@ export const deferredBacklogCases: Cases = {
       finding("hooks", THROTTLED, 'target "lately"'),
       finding("mixed", THROTTLED),
     ]);
+  },
+
+  "an old failure does not make a new deferral a deferred backlog": async (given) => {
+    const mail = onOrder("mail", ({ orderId }) => {
+      throw orderId === 1
+        ? new RetryAfter({ hours: 9 })
+        : new RetryAfter({ hours: 1 }, { counts: false, pauses: false });
+    }, { giveUpAfter });
+    const { outbox, clock } = clocked(given, [mail]);
+    await given.fire(outbox, order(1));
+    await deliverPending(outbox);
+    clock.advance({ hours: 5 });
+    await given.fire(outbox, order(2));
+    await deliverPending(outbox);
+    assert.deepEqual(await deferrals(outbox), []);
+    clock.advance({ minutes: 3 });
+    assert.match((await deferrals(outbox))[0]!.what, /the oldest has waited 3 minutes/);
   },
 
   "an old backlog is not a deferred backlog if it is only waiting, scheduled or failing": async (given) => {
