@@ -27,7 +27,7 @@ for (const [status, receivers] of Object.entries(OLDER_RELEASES)) {
     const [row] = await storage.findDeliveries({ receiverKey: "fail" });
     assert.equal(row!.status, status);
 
-    const values: Record<string, string> = { [MODULE_PLACEHOLDER]: app("function"), ID: row!.id };
+    const values: Record<string, string> = { [MODULE_PLACEHOLDER]: app("function"), ID: row!.id, KEY: "fail" };
     const words = /run "owed (.*?)"/.exec(row!.lastError!)![1]!.split(" ").map((word) => values[word] ?? word);
     const { code, stderr } = await relay([...words, "--yes"], { env: { DATABASE_URL: file.url } });
     assert.equal(code, 0, stderr);
