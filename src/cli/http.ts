@@ -115,7 +115,10 @@ export class HealthServer implements AsyncDisposable {
     this.#app = app;
     if (this.#server) return;
     const { host, port } = this.#settings;
-    const { serveApp } = await import("../http/serve.ts");
+    const { serveApp } = await import("../http/serve.ts").catch((cause) => {
+      const advice = "upgrade the application's Hono to 4.7 or later, or pass --no-http";
+      throw new Error(`Cannot serve the probes: Hono's server does not load; ${advice}`, { cause });
+    });
     try {
       this.#server = await serveApp({ fetch: (...request) => this.#app!.fetch(...request) }, host, port);
     } catch (error) {
