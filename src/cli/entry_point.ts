@@ -24,7 +24,8 @@ export function trackUse(command: typeof main): typeof main {
  * @param mainUrl the program's main module, which is relay.ts or a bundle that holds it
  */
 export async function isStandardCommand(mainUrl: string, args: readonly string[]): Promise<boolean> {
-  // Not bundled, since the modules of a bundle share one URL, so `import.meta.main` can be trusted.
+  // The modules of a bundle share one URL, so without that `import.meta.main` can be trusted. The exception is Bun's
+  // CommonJS output, as for `--bytecode`, which keeps each source file's URL. But Bun also resolves `import.meta.main`.
   if (import.meta.url !== mainUrl) return true;
   // Nothing can call `relay`: either relay.ts was imported only in order to run, or a server left its import unused.
   // Arguments tell them apart. Without any, the command would run the example shop, which a bundle lacks.

@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { run } from "./project.ts";
@@ -104,5 +104,36 @@ export function runsOnImportAlone(app: string, bundler: Bundler): void {
     for (const [runtime, ...flags] of RUNTIMES) {
       assert.match(await run(app, runtime, ...flags, output, "--version"), /^\d+\.\d+\.\d+\n$/, runtime);
     }
+  });
+}
+
+/** `--bytecode` bundles as CommonJS, in which Bun replaces `import.meta.url` with the source file's URL. */
+export function compilesToBytecode(app: string): void {
+  /** Compiles the entry point with a copy of the package, and deletes that, as the executable runs on another machine. */
+  async function compile(entry: string, text?: string): Promise<string> {
+    const sources = join(app, crypto.randomUUID());
+    const executable = `${sources}.bin`;
+    cpSync(join(app, "node_modules/@owed/outbox"), join(sources, "node_modules/@owed/outbox"), { recursive: true });
+    if (text !== undefined) writeFileSync(join(sources, entry), text);
+    await run(sources, "bun", "build", "--compile", "--bytecode", `--outfile=${executable}`, `./${entry}`);
+    rmSync(sources, { recursive: true });
+    return executable;
+  }
+
+  it("runs the command for esm/relay.js", async () => {
+    const executable = await compile("node_modules/@owed/outbox/esm/relay.js");
+    assert.match(await run(app, executable, "--version"), /^\d+\.\d+\.\d+\n$/);
+    await run(app, "env", "DATABASE_URL=file:bytecode.db", "NODE_PATH=node_modules", executable, "migrate");
+    assert.ok(existsSync(join(app, "bytecode.db")));
+  });
+
+  it("runs one command for an entry point that calls relay from a callback", async () => {
+    const text = `${IMPORT} ${READ_FILE}.then(() => relay(process.argv.slice(2))).then((code) => console.log(code));`;
+    assert.match(await run(app, await compile("own.js", text), "--version"), /^\d+\.\d+\.\d+\n0\n$/);
+  });
+
+  it("runs no command for a server that imports the library and relay", async () => {
+    const text = `${IMPORT} import { event } from "@owed/outbox"; event("orders.paid"); console.log("served");`;
+    assert.equal(await run(app, await compile("server.js", text), "--version"), "served\n");
   });
 }

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { build, type BuildOptions } from "esbuild";
 import { readText } from "../support/source_files.ts";
-import { type Bundler, bundlesTheCommand, runsOnImportAlone } from "./bundles.ts";
+import { type Bundler, bundlesTheCommand, compilesToBytecode, runsOnImportAlone } from "./bundles.ts";
 import { buildPackage, freshClone, newApplication, run } from "./project.ts";
 import { worksWithTypeScript5 } from "./typescript5.ts";
 
@@ -59,6 +59,8 @@ describe("the npm package, built from a fresh clone", () => {
       assert.equal(await run(app, "node", "drivers.mjs"), "function function\n");
     });
   });
+
+  describe("in an executable with Bun's bytecode", () => compilesToBytecode(app));
 
   it("adds little to the bundle of a module that only declares an event", async () => {
     writeFileSync(join(app, "events.js"), 'export { event } from "@owed/outbox";');

@@ -51,6 +51,8 @@ function bundle(folder) {
     // The application's tsconfig.json may be in a parent folder.
     ...[`--outdir=${folder}`, "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
     ...Object.values(entryPoints),
+    // This module compares its URL with relay.js's to detect an application's bundle, so it needs a file of its own.
+    "./src/cli/entry_point.ts",
   ]);
 }
 
