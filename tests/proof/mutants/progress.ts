@@ -20,6 +20,8 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/fetcher/fetcher.ts", TEST, [
     ["a released key keeps its turn", "this.#options.keyCursor.rewind(row);", "", "two ordering keys beside"],
+    ["no busy loop for a global slot", "reason.waitMs : SLOT_POLL_MS", "reason.waitMs : 1", "wait for a receiver's"],
+    ["no busy loop for a rate limit", "? reason.waitMs :", "? 1 :", "wait for a rate limit"],
   ]),
   ...mutantsOf("src/delivery/admission/policy.ts", TEST, [
     [
@@ -50,6 +52,15 @@ export const progressMutants: readonly Mutant[] = [
       "[...quotas.keys()]",
       "five targets",
     ],
+    [
+      "no busy loop for a target's slot",
+      "reached.waitMs : pollMs",
+      "reached.waitMs : 20",
+      "wait for a target's global",
+    ],
+  ]),
+  ...mutantsOf("src/relay/poll_backoff.ts", TEST, [
+    ["no busy loop in an idle relay", "null) return this.#pollMs", "null) return 1", "idle between two events"],
   ]),
   ...mutantsOf("src/delivery/eager.ts", TEST, [
     ["eager delivery releases waiting rows", "slotWaitTimeoutMs: SLOT_WAIT_TIMEOUT_MS,", "", "more eager deliveries"],

@@ -302,6 +302,37 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     relays: [{ slots: 10 }, { slots: 10 }],
     receivers: [{ key: "a", perTarget: {}, globalConcurrency: 10, loads: [hung, healthy] }],
   },
+  "three relays wait for a target's global slot": {
+    relays: [{ slots: 4 }, { slots: 1 }, { slots: 4 }],
+    receivers: [
+      { key: "a", ordered: true, loads: [] },
+      { key: "b", perTarget: { globalConcurrency: 1 }, rate: 10, loads: [{ count: 3, takesMs: 4_000 }] },
+    ],
+    endMs: 7_000,
+  },
+  "three relays race for each start that a rate limit frees": {
+    relays: [{ slots: 10 }, { slots: 10 }, { slots: 4 }],
+    receivers: [{
+      key: "a",
+      perTarget: { globalConcurrency: 10 },
+      globalConcurrency: 1,
+      rate: 10,
+      loads: [{ count: 50, takesMs: 40 }, { count: 3, takesMs: 100 }],
+    }],
+    endMs: 7_000,
+  },
+  "three relays wait for a receiver's global slot": {
+    relays: [{ slots: 4 }, { slots: 4 }, { slots: 4 }],
+    receivers: [{ key: "a", globalConcurrency: 1, loads: [{ count: 3, takesMs: 2_000 }] }],
+  },
+  "three relays wait for a rate limit": {
+    relays: [{ slots: 4 }, { slots: 4 }, { slots: 4 }],
+    receivers: [{ key: "a", rate: 1, loads: [{ count: 4 }] }],
+  },
+  "three relays are idle between two events": {
+    relays: [{ slots: 4 }, { slots: 4 }, { slots: 4 }],
+    receivers: [{ key: "a", loads: [{ count: 2, everyMs: 3_000 }] }],
+  },
   "a busy relay with one slot holds the only global slot of two targets": {
     relays: [{ slots: 1 }, { slots: 4 }],
     receivers: [

@@ -1,7 +1,7 @@
 /** Judges a history: due deliveries start, limits hold, and the number of statements is bounded. */
 import { includesQueue, isPausedBy, isSuspect, Moment, type Rule, serves, suspends } from "./rules.ts";
 import type { Call, Delivery, History } from "./run.ts";
-import { POLL_MS, RATE_PERIOD_MS, type ReceiverSpec } from "./scenario.ts";
+import { POLL_MS, RATE_PERIOD_MS, type ReceiverSpec, type Scenario } from "./scenario.ts";
 
 /** How long a due delivery may wait without a reason, not counting its receiver's `linger`. */
 const MAX_WAIT_MS = 3 * POLL_MS;
@@ -14,8 +14,28 @@ const SAMPLE_MS = 100;
 const SLACK_MS = 50;
 /** A rate limit may count a start this much before the handler is called. */
 const START_DELAY_MS = 50;
-/** Storage calls allowed per handler call, and per relay and receiver on each fire and poll. Busy loops exceed them. */
-const STATEMENT_BUDGET = { call: 12, fire: 6, poll: 20 };
+/** No notification says that a global slot is free, so a relay that waits for one checks this often. */
+const SLOT_POLL_MS = 100;
+/**
+ * The storage calls that each step of the design may take. A busy loop exceeds their sum, because it repeats a step
+ * with no start, fire or poll to account for it.
+ */
+const STATEMENT_BUDGET = {
+  /**
+   * One try to start a handler call. Four calls find and claim the rows within the receiver's and the targets' limits,
+   * four read and write those two usages, one settles or releases the rows, and three find that no more may start.
+   */
+  claim: 12,
+  /** A compare-and-set that has lost reads and writes again, for the receiver's usage and for the targets'. */
+  lostWrite: 4,
+  /**
+   * A pass that claims nothing, per relay and receiver. It reads the due rows and both usages, and takes at most as
+   * many calls again to decide how long to sleep.
+   */
+  emptyPass: 6,
+  /** A poll interval, per relay and receiver: its own pass, full scans, pauses, renewals and maintenance. */
+  poll: 20,
+};
 
 export interface Violation {
   /** The class of fault, which shrinking preserves. */
@@ -258,13 +278,51 @@ function losesTurn(delivery: Delivery, call: Call, before: Moment): boolean {
   return (own === 0 && overtakes) || (call.worker.relay?.slots !== 1 && rival > 2 * own);
 }
 
-function* churn({ scenario, statements, calls, end }: History): Generator<Violation> {
-  const byMethod = Map.groupBy(statements, ({ method }) => method);
-  const { call, fire, poll } = STATEMENT_BUDGET;
-  const claims = calls.reduce((sum, one) => sum + Math.ceil(one.deliveries.length / (scenario.batchSize ?? 100)), 0);
-  const wakeUps = fire * (byMethod.get("append")?.length ?? 0) + poll * Math.ceil(end / POLL_MS + 2);
-  const budget = call * claims + wakeUps * (1 + scenario.relays.length * scenario.receivers.length);
+function hasGlobalSlots({ globalConcurrency, perTarget }: ReceiverSpec): boolean {
+  return Boolean(globalConcurrency || perTarget?.globalConcurrency);
+}
+
+/**
+ * The storage calls allowed for starting a handler call. Relays take no lock on a global limit, so when it frees a
+ * start, each may claim a row for it. All but one then release theirs, and of each pair, one may lose a write.
+ */
+function startBudget({ relays, batchSize = 100 }: Scenario, { receiver, deliveries }: Call): number {
+  const isContended = hasGlobalSlots(receiver) || receiver.rate || receiver.perTarget?.rate;
+  const rivals = isContended ? Math.max(1, relays.length) : 1;
+  const pairs = rivals * (rivals - 1) / 2;
+  const { claim, lostWrite } = STATEMENT_BUDGET;
+  return Math.ceil(deliveries.length / batchSize) * (claim * rivals + lostWrite * pairs);
+}
+
+/** How many of the run's slot polls fell while a delivery that needs a global slot was waiting. */
+function slotPolls(history: History): number {
+  const limited = history.deliveries.filter(({ receiver }) => hasGlobalSlots(receiver));
+  let polls = 0;
+  for (let at = 0; limited.length > 0 && at <= history.end; at += SLOT_POLL_MS) {
+    const moment = new Moment(history, at);
+    if (limited.some((delivery) => moment.isWaiting(delivery))) polls++;
+  }
+  return polls;
+}
+
+/** The most storage calls that the run's starts, fires, polls and waits for global slots account for. */
+function statementBudget(history: History): number {
+  const { scenario, statements, calls, end } = history;
+  const { emptyPass, poll } = STATEMENT_BUDGET;
+  const starts = calls.reduce((sum, call) => sum + startBudget(scenario, call), 0);
+  const fires = statements.filter(({ method }) => method === "append").length;
+  const wakeUps = emptyPass * fires + poll * Math.ceil(end / POLL_MS + 2);
+  // A pass serves all of its relay's receivers, whichever one it woke for.
+  const served = scenario.relays.length * scenario.receivers.length;
+  // The processes that fire count as one more.
+  return starts + wakeUps * (served + 1) + emptyPass * slotPolls(history) * served;
+}
+
+function* churn(history: History): Generator<Violation> {
+  const { statements, end } = history;
+  const budget = statementBudget(history);
   if (statements.length <= budget) return;
+  const byMethod = Map.groupBy(statements, ({ method }) => method);
   const top = [...byMethod].sort(([, a], [, b]) => b.length - a.length).slice(0, 4);
   const counts = top.map(([method, { length }]) => `${length} ${method}`).join(", ");
   yield {
