@@ -83,6 +83,46 @@ async function assertKeepsUp(given: Given, declare: Declare, scenario: Scenario 
   assert.equal(accepted.length, EVENTS + 60);
 }
 
+interface Remedy {
+  readonly timeoutMs?: number;
+  readonly slots?: number;
+  readonly pausesHungTargets?: boolean;
+}
+
+const HUNG_ENDPOINTS = 20;
+/** More than the working endpoint gets turns for while the hung ones get two each. */
+const BURST = 5;
+
+/**
+ * Runs two relays, one after the other, beside hung endpoints. Returns how many seconds each needed to start a burst
+ * of webhooks to a slow endpoint that works.
+ */
+async function waitsAfterStart(given: Given, remedy: Remedy = {}): Promise<number[]> {
+  const { timeoutMs = 15_000, slots = 10, pausesHungTargets } = remedy;
+  let calls = 0;
+  const send = async ({ target }: { target?: string }) => {
+    if (target === "working") calls++;
+    await takeTime(target === "working" ? 1_200 : timeoutMs);
+    if (target !== "working") throw HUNG.error;
+  };
+  const broker = { name: "hooks", sendsToTargets: true, send };
+  const open = () => given.outbox([publish(broker, Sent, { ...OPTIONS, batch: slots, ordered: false })]);
+  const outbox = open();
+  const hung = upTo(HUNG_ENDPOINTS).map((n) => `down ${n}`);
+  await given.fire(outbox, ...hung.map((to) => Sent({ to })));
+  for (const target of pausesHungTargets ? hung : []) await pause(outbox, { receiver: "publish.hooks", target });
+  const waits: number[] = [];
+  for (const _ of upTo(2)) {
+    await using _relay = await given.relay(open());
+    const expected = calls + BURST;
+    await given.fire(outbox, ...upTo(BURST).map(() => Sent({ to: "working" })));
+    let seconds = 0;
+    for (; calls < expected; seconds++) await takeTime(1_000);
+    waits.push(seconds);
+  }
+  return waits;
+}
+
 export const downTargetCases: Cases = each(aboutTime, {
   "a slow endpoint keeps up beside hung ones": (given) => assertKeepsUp(given, asPublisher(false), HUNG),
 
@@ -90,6 +130,25 @@ export const downTargetCases: Cases = each(aboutTime, {
 
   "an endpoint keeps up after a restart, when the hung ones have only retries": (given) =>
     assertKeepsUp(given, asPublisher(true), { ...HUNG, restarts: true }),
+
+  "a slow endpoint waits for two calls to each hung one, and again after a restart": async (given) => {
+    const waits = await waitsAfterStart(given);
+    // Two calls of 15 seconds to each of 20 endpoints take 60 seconds in 10 slots.
+    assert.ok(waits.every((seconds) => seconds >= 60 && seconds < 90), `waited ${waits} seconds`);
+  },
+
+  "a shorter timeout shortens the wait for two calls to each hung endpoint": async (given) => {
+    const waits = await waitsAfterStart(given, { timeoutMs: 5_000 });
+    assert.ok(waits.every((seconds) => seconds < 35), `waited ${waits} seconds`);
+  },
+
+  "twice as many slots as hung endpoints avoid the wait for two calls to each": async (given) => {
+    assert.deepEqual(await waitsAfterStart(given, { slots: 2 * HUNG_ENDPOINTS }), [1, 1]);
+  },
+
+  "pausing the hung endpoints avoids the wait for two calls to each, also after a restart": async (given) => {
+    assert.deepEqual(await waitsAfterStart(given, { pausesHungTargets: true }), [1, 1]);
+  },
 
   "an endpoint keeps up beside ones that answer slowly with errors": (given) =>
     assertKeepsUp(given, asPublisher(false)),

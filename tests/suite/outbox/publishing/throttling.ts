@@ -74,6 +74,25 @@ function slidingWindow() {
   };
 }
 
+/** Admits 30 requests in the minute that begins with the first one, as Redis's INCR with EXPIRE does. */
+function minuteWindow() {
+  let [used, resetAt] = [0, 0];
+  return () => {
+    if (Date.now() >= resetAt) [used, resetAt] = [0, Date.now() + 60_000];
+    return ++used <= 30;
+  };
+}
+
+/** Returns how much of a backlog is accepted until just after the fourth minute has begun. */
+async function acceptedInMinuteWindows(given: Given, options: PublishOptions): Promise<number> {
+  const endpoint = Object.assign(new Endpoint(), { admits: minuteWindow() });
+  const outbox = open(given, endpoint.broker, options);
+  await given.fire(outbox, ...events(150));
+  await using _ = await given.relay(outbox);
+  await takeTime(190_000);
+  return endpoint.accepted.length;
+}
+
 async function assertDrainsThroughSlidingWindow(given: Given, options: PublishOptions) {
   const endpoint = Object.assign(new Endpoint(), { admits: slidingWindow() });
   const outbox = open(given, endpoint.broker, options);
@@ -127,6 +146,14 @@ export const throttlingCases: Cases = each(aboutTime, {
 
   "a target's ordered keys drain through a limit that counts refused requests": (given) =>
     assertDrainsThroughSlidingWindow(given, { ...TO_ONE_TARGET, ordered: true }),
+
+  "a limit per minute that sends no Retry-After gets a minute's requests every 81 seconds": async (given) => {
+    assert.equal(await acceptedInMinuteWindows(given, {}), 3 * 30);
+  },
+
+  "a rateLimit equal to the endpoint's limit per minute uses all of it": async (given) => {
+    assert.equal(await acceptedInMinuteWindows(given, { rateLimit: { max: 30, per: { minutes: 1 } } }), 4 * 30);
+  },
 
   "a publisher sends fewer at once while it is refused": (given) => assertNotFlooded(given, {}),
 
