@@ -323,7 +323,7 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   },
   "three relays wait for a receiver's global slot": {
     relays: [{ slots: 4 }, { slots: 4 }, { slots: 4 }],
-    receivers: [{ key: "a", globalConcurrency: 1, loads: [{ count: 3, takesMs: 2_000 }] }],
+    receivers: [{ key: "a", globalConcurrency: 1, loads: [{ count: 3, takesMs: 5_000 }] }],
   },
   "three relays wait for a rate limit": {
     relays: [{ slots: 4 }, { slots: 4 }, { slots: 4 }],
