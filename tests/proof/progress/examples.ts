@@ -24,6 +24,15 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
     ),
     endMs: 8_000,
   },
+  "hung targets that have filled their receiver's share, beside a backlog": {
+    ...oneRelay(
+      { key: "a", perTarget: {}, loads: [{ ...hung, count: 3 }, { ...hung, count: 2, at: 1_459, targets: 2 }] },
+      { key: "b", loads: [] },
+      { key: "c", batch: { max: 30 }, loads: [{ count: 2 }] },
+      { key: "d", loads: [{ count: 60, takesMs: 300 }] },
+    ),
+    endMs: 7_000,
+  },
   "slow receivers beside a fast backlog, without reserved slots": {
     relays: [{ slots: 2 }],
     receivers: [

@@ -246,17 +246,24 @@ export class Moment {
     if (free === 0) return isAlone && this.#isBehindCrowd(delivery, own) ? undefined : "no free slot";
 
     const others = this.#history.scenario.receivers.filter((one) => one !== delivery.receiver && serves(worker, one));
+    const hasBacklog = (other: ReceiverSpec): boolean =>
+      this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
     // A busy fan-out receiver may have an idle target.
     const idle = others.filter((other) => !byReceiver.has(other) || other.perTarget);
     // While it has a backlog and its limits let it grow, it also keeps its share, of which a fifth stays free.
     let keptForTargets = 0;
     for (const other of idle) {
       const held = byReceiver.get(other)?.length ?? 0;
-      const hasBacklog = this.#history.deliveries.some((one) => one.receiver === other && this.isWaiting(one));
-      if (hasBacklog && held < capOf(other) - 1) keptForTargets += Math.ceil(held / 4);
+      if (hasBacklog(other) && held < capOf(other) - 1) keptForTargets += Math.ceil(held / 4);
     }
     const unreserved = free - Math.min(reservedSlots, idle.length) - keptForTargets;
     if (unreserved <= 0) return "reserved slots";
+    // The others leave one slot free for a fan-out receiver's idle targets. Once several of its targets hold more slots
+    // than a receiver with a backlog does, it may not take that one too, or hung targets would take one after another.
+    const isBehind = (other: ReceiverSpec): boolean =>
+      hasBacklog(other) && (byReceiver.get(other)?.length ?? Infinity) < own.length;
+    const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
+    if (unreserved === 1 && targets.size > 1 && others.some(isBehind)) return "reserved slots";
     const available = unreserved - this.#lingering(worker, delivery.receiver);
     if (available <= 0) return "no free slot";
     return this.#targetHold(delivery, worker, own, Math.min(own.length + available, capOf(delivery.receiver)));
