@@ -79,6 +79,15 @@ describe("a relay wastes few statements and claims", () => {
     assert.ok(claimedRows < 1_000, `${claimedRows} rows`);
   });
 
+  it("reads the usage of full targets together", async () => {
+    const scenario = EXAMPLES["five targets at their global limit, with claims of one row"]!;
+    const { statements } = await play(await memory(), scenario);
+    const countOf = (name: string): number => statements.filter(({ method }) => method === name).length;
+    // A pass reads the receiver's usage to claim and to sleep, that of its first targets, and then that of the rest.
+    const [reads, passes] = [countOf("limits.read"), countOf("targets.recent")];
+    assert.ok(passes > 0 && reads <= 4 * passes, `${reads} reads in ${passes} passes`);
+  });
+
   it("rests between scans of a target's blocked keys", async () => {
     const storage = memoryStorage();
     let scans = 0;

@@ -50,7 +50,7 @@ export const progressMutants: readonly Mutant[] = [
       "full targets are read together",
       "left.size === 0 ? [...quotas.keys()] : candidates",
       "[...quotas.keys()]",
-      "five targets",
+      "full targets together",
     ],
     [
       "no busy loop for a target's slot",
