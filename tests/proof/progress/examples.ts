@@ -219,6 +219,14 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
       },
     ],
   },
+  "a crash while a batch lingers, beside a backlog": {
+    ...oneRelay(
+      { key: "a", globalConcurrency: 4, loads: [{ count: 30, takesMs: 300 }] },
+      { key: "b", loads: [{ count: 1, at: 627, crashes: 1 }] },
+      { key: "c", batch: { max: 30, lingerMs: 2_000 }, loads: [{ count: 1, at: 49 }] },
+    ),
+    batchSize: 1,
+  },
   "five targets at their global limit, with claims of one row": {
     relays: [{ slots: 10 }, { slots: 10 }, { slots: 1 }],
     receivers: [{

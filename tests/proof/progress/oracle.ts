@@ -213,7 +213,9 @@ function* starvation(history: History, before: Moments): Generator<Violation> {
     for (const index of callsWhileOwed(history, delivery)) {
       const [call, moment] = [calls[index]!, before(index)];
       const isServed = isInSameLine(call, delivery) && !isYounger(call, delivery, moment);
-      if (!isServed && moment.isWaiting(delivery)) streaks.at(-1)!.push(index);
+      // A crash loses a batch that is lingering, and the next claim lingers again.
+      const lingersAgain = receiver.batch?.lingerMs && moment.ownHold(delivery) === "lease of a crashed process";
+      if (!isServed && !lingersAgain && moment.isWaiting(delivery)) streaks.at(-1)!.push(index);
       else if (streaks.at(-1)!.length > 0) streaks.push([]);
     }
     for (const streak of streaks.filter(({ length }) => length > maxTurns)) {
