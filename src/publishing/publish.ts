@@ -13,7 +13,6 @@ import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.t
 import { allConfirmed, type AlsoAs, otherVersionsOf, validateAlsoAs, type Version } from "./also_as.ts";
 import { TopicBreaker } from "./topic_breaker.ts";
 import type { Broker } from "../messaging/broker.ts";
-import { addDeclaredTopics } from "../messaging/broker_topics.ts";
 import { encodeEnvelope, type EnvelopeFormat, type EnvelopeInput } from "../messaging/encode_envelope.ts";
 
 /** The event passed to a publisher's `topic` and `key` functions. */
@@ -193,7 +192,6 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
     setsMaxAttempts: options.maxAttempts !== undefined,
   };
   const breaker = new TopicBreaker(receiverKey);
-  let hasDeclaredTopics = false;
   return declareReceiver({
     key: receiverKey,
     events: subscribed,
@@ -208,14 +206,6 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
     }),
     handler: (_payload: never, context) => {
       const { core, event, signal, target } = context as DurableContext;
-      // Not sooner, because only the outbox knows the events of `anyEvent`.
-      if (!hasDeclaredTopics) {
-        addDeclaredTopics(
-          broker,
-          fixedTopicsOf(subscribed === anyEvent ? [...core.registry.events.values()] : named, publishes),
-        );
-        hasDeclaredTopics = true;
-      }
       const ordering = key ? validateKey(key(publishedEvent(event)), event) : event.key;
       const send = (one: Version, id: string): Promise<void> =>
         breaker.send(one.topic, async () => {
@@ -243,12 +233,6 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
       });
     },
   });
-}
-
-/** The topics to which a publisher sends these events, except those that a function chooses. */
-function fixedTopicsOf(events: readonly AnyEventDefinition[], { topic, alsoAs }: Publishing): string[] {
-  const own = typeof topic === "function" ? [] : events.map((event) => topic ?? publishedTopic(event));
-  return [...own, ...alsoAs.map(publishedTopic)];
 }
 
 function validateTargets(what: string, broker: Broker, { targets, alsoAs }: PublishOptions): void {

@@ -3,7 +3,6 @@ import { rejectUnknownOptions, requireInteger, requireName } from "../../util/va
 import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { declaredTopicsOf } from "../../messaging/broker_topics.ts";
 import { describeClientError, redactedCause, tooLarge } from "../shared/errors.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
@@ -101,10 +100,7 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
    * Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection.
    */
   let connected: Promise<void> | undefined = Promise.resolve();
-  /** The refused topic's stream comes first, but any of the publishers' topics may be the one that filled Redis. */
-  const streamsToTrim = (refused: string): string[] =>
-    [...new Set([refused, ...declaredTopicsOf(broker)])].map((topic) => prefix + topic);
-  const broker: Broker = {
+  return {
     name,
     async send(message: OutgoingMessage, { signal }: SendOptions) {
       signal.throwIfAborted();
@@ -148,16 +144,13 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
         }
         // After a failover, the connection stays on the former primary.
         if (/\bREADONLY\b/.test(reason)) reconnect(client);
-        const advice = isOutOfMemory(error)
-          ? await unlessAborted(makeRoom(client, streamsToTrim(topic), maxLength), signal)
-          : "";
+        const advice = isOutOfMemory(error) ? await unlessAborted(makeRoom(client, stream, maxLength), signal) : "";
         // Omit the client's error, which contains the command and thus the payload.
         const found = `the message was not confirmed (${reason})${advice}`;
         throw withFailureCause(new BrokerUnavailable(name, found, underlyingError(client, error)), causeOf(error));
       }
     },
   };
-  return broker;
 }
 
 /**
@@ -181,23 +174,19 @@ async function ping(client: RedisClient): Promise<void> {
 }
 
 /**
- * Trims streams to the length that their next `XADD` would. A full Redis refuses that command but accepts `XTRIM`, and
- * without it a lowered `maxLength` would never take effect. Streams with the same prefix that this broker does not
- * publish to are left alone, because their publishers may keep more.
+ * Trims a stream to the length that its refused `XADD` asked for. A full Redis still accepts `XTRIM`, and without it a
+ * lowered `maxLength` would never take effect. Other streams are left alone, because their publishers may keep more.
  *
  * @returns the end of the error's message
  */
-async function makeRoom(client: RedisClient, streams: readonly string[], maxLength: number): Promise<string> {
-  let failure: string | undefined;
-  for (const stream of streams) {
-    try {
-      // Each call removes at most 10,000 entries by default, so that it does not block the server.
-      while (Number(await callWithTimeout(client, "XTRIM", stream, "MAXLEN", "~", `${maxLength}`)) > 0);
-    } catch (error) {
-      failure ??= `, and "${stream}" could not be trimmed to maxLength (${describeRedisError(error)})`;
-    }
+async function makeRoom(client: RedisClient, stream: string, maxLength: number): Promise<string> {
+  try {
+    // Each call removes at most 10,000 entries by default, so that it does not block the server.
+    while (Number(await callWithTimeout(client, "XTRIM", stream, "MAXLEN", "~", `${maxLength}`)) > 0);
+    return "; if it stays full, raise maxmemory, lower maxLength, or shorten other streams with XTRIM";
+  } catch (error) {
+    return `, and "${stream}" could not be trimmed to maxLength (${describeRedisError(error)})`;
   }
-  return failure ?? "; if it stays full, raise maxmemory, lower maxLength, or shorten other streams with XTRIM";
 }
 
 // An ioredis pipeline returns itself, and a connection inside MULTI replies QUEUED. Neither has stored the message.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import type { RedisOptions } from "ioredis";
-import { anyEvent, createOutbox, event, fireAll, outboxHealth, publish } from "../../../mod.ts";
+import { createOutbox, deliverPending, event, fireAll, outboxHealth, publish } from "../../../mod.ts";
 import { redisBroker, type RedisConnection } from "../../../src/brokers/redis/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -39,33 +39,44 @@ fullRedisSuite(`Redis with ${JSON.stringify(OPTIONS)}`, async () => {
   return { ...server, connect: () => server.connect(OPTIONS) };
 });
 
-for (const subscribed of ["a list of events", "anyEvent"]) {
-  it(`a lowered maxLength resumes a publisher of ${subscribed}, although no message waits for the full topic`, async () => {
-    await using server = await startRedis(DEBIAN);
-    await recordLogs();
-    const client = server.connect({ keyPrefix: "app:" });
-    const history = client.pipeline();
-    for (let n = 0; n < 10_000; n++) history.xadd("facts:order.placed", "*", "body", "x".repeat(1000));
-    for (let n = 0; n < 3000; n++) history.xadd("facts:of.another.service", "*", "body", "x");
-    await history.exec();
-    await server.configure("maxmemory", "8mb");
+it("a relay with a lowered maxLength resumes every topic, although only one has filled Redis", async () => {
+  await using server = await startRedis(DEBIAN);
+  await recordLogs();
+  const client = server.connect({ keyPrefix: "app:" });
+  const history = client.pipeline();
+  for (let n = 0; n < 10_000; n++) history.xadd("facts:order.placed", "*", "body", "x".repeat(1000));
+  await history.exec();
+  await server.configure("maxmemory", "8mb");
 
-    const [Placed, Shipped] = [event<null>("order.placed"), event<null>("order.shipped")];
-    const events = [Placed, Shipped];
-    const publisher = publish(redisBroker(client, { maxLength: 1000 }), subscribed === "anyEvent" ? anyEvent : events);
-    await using outbox = createOutbox({
-      storage: libsqlStorage(createClient({ url: ":memory:" })),
-      receivers: [publisher],
-      events,
-    });
-    await outbox.transaction((tx) => fireAll(tx, [Shipped(null), Shipped(null)]));
-    await using _relay = await startRelay(outbox);
-    await waitFor(async () => (await outboxHealth(outbox)).owed === 0, { what: "the events to be published" });
-    assert.ok(await client.xlen("facts:order.shipped") >= 2);
-    assert.equal(await client.xlen("facts:of.another.service"), 3000);
-    assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ status }) => status), ["succeeded", "succeeded"]);
+  const [Placed, Shipped] = [event<null>("order.placed"), event<null>("order.shipped")];
+  const publisher = publish(redisBroker(client, { maxLength: 1000 }), [Placed, Shipped]);
+  await using outbox = createOutbox({
+    storage: libsqlStorage(createClient({ url: ":memory:" })),
+    receivers: [publisher],
   });
-}
+  await outbox.transaction((tx) => fireAll(tx, [Shipped(null), Shipped(null), Placed(null)]));
+  await using _relay = await startRelay(outbox);
+  await waitFor(async () => (await outboxHealth(outbox)).owed === 0, { what: "the events to be published" });
+  assert.ok(await client.xlen("facts:order.shipped") >= 2);
+  assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ status }) => status), Array(3).fill("succeeded"));
+});
+
+it("a full Redis does not make a publisher trim a topic that it declares but only another service fires", async () => {
+  await using server = await startRedis(DEBIAN);
+  await recordLogs();
+  const fill = `for _ = 1, 3000 do redis.call("XADD", KEYS[1], "*", "body", "unread") end`;
+  await server.client.eval(fill, 1, "facts:order.placed");
+  await server.configure("maxmemory", "1");
+
+  const [Placed, Viewed] = [event<null>("order.placed"), event<null>("page.viewed")];
+  await using outbox = createOutbox({
+    storage: libsqlStorage(createClient({ url: ":memory:" })),
+    receivers: [publish(redisBroker(server.connect(), { maxLength: 1000 }), [Placed, Viewed])],
+  });
+  await outbox.transaction((tx) => fireAll(tx, [Viewed(null)]));
+  assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+  assert.equal(await server.client.xlen("facts:order.placed"), 3000);
+});
 
 it("a full Redis is still an outage for a user who may not trim, and the error says so", async () => {
   await using server = await startRedis(DEBIAN);
