@@ -20,6 +20,14 @@ export function alternativesOf(root: JsonSchema, schema: JsonSchema): JsonSchema
   return [...enums, ...members.filter((member) => !("const" in member || "enum" in member))];
 }
 
+/** Follows `$ref`s, also through a wrapper that adds only annotations, so that equal references yield one object. */
+export function resolveWrapped(root: JsonSchema, part: unknown): JsonSchema {
+  const schema = resolveRef(root, part);
+  const { allOf, description: _description, title: _title, readOnly: _readOnly, ...others } = schema;
+  const members = listOf(allOf);
+  return members?.length === 1 && Object.keys(others).length === 0 ? resolveRef(root, members[0]) : schema;
+}
+
 /** The values of a schema's `const` or `enum`; empty if it has neither. */
 function literalsOf(schema: JsonSchema): readonly unknown[] {
   return "const" in schema ? [schema.const] : listOf(schema.enum) ?? [];

@@ -1,3 +1,4 @@
+import { resolveWrapped } from "./alternatives.ts";
 import { compareConstraints } from "./compare_constraints.ts";
 import { propertiesOf, resolveRef, typeOf } from "./fields.ts";
 import { type Alternative, type Pair, pairAlternatives, taggedAlternativesOf } from "./pair_alternatives.ts";
@@ -52,7 +53,7 @@ class Comparison {
 
   /** Compares two schemas as unions. A schema that is no union has one alternative. */
   changes(before: unknown, after: unknown, path: string): SchemaChange[] {
-    const [old, now] = [resolveRef(this.#before, before), resolveRef(this.#after, after)];
+    const [old, now] = [resolveWrapped(this.#before, before), resolveWrapped(this.#after, after)];
     if (!this.#visitedSchemas.add(old, now)) return [];
     const [oldOptions, newOptions] = [taggedAlternativesOf(this.#before, old), taggedAlternativesOf(this.#after, now)];
     const { pairs, lost, added } = pairAlternatives(oldOptions, newOptions, this.#estimate);

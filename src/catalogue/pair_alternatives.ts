@@ -65,6 +65,12 @@ export function pairAlternatives(
     const to = after.find((option) => isDeepStrictEqual(from, option));
     if (to !== undefined) pairs.push({ from, to });
   }
+  // One that its type or tag alone identifies. That needs no estimate, which is costly in a recursive union.
+  const possible = lost().flatMap((from) => after.map((to) => ({ from, to }))).filter(canMatch);
+  const isUnrivalled = (pair: Pair): boolean =>
+    possible.every((other) => other === pair || (other.from !== pair.from && other.to !== pair.to));
+  const unpaired = added();
+  pairs.push(...possible.filter((pair) => unpaired.includes(pair.to) && isUnrivalled(pair)));
   // One whose values a new alternative still accepts, preferably one that has no partner yet.
   for (const from of lost()) {
     addClosest([...new Set([...added(), ...after])].map((to) => ({ from, to })), acceptsOldValues);

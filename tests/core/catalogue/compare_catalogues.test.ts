@@ -224,6 +224,24 @@ describe("breaking change detection", () => {
     assert.deepEqual(schemas(steps(z.string()), steps(z.int())), ["tighten a type: value"]);
   });
 
+  it("accepts a new optional field in every variant of a recursive union", () => {
+    const steps = (more: z.ZodRawShape, isTagged: boolean): z.ZodType => {
+      const step: z.ZodType = z.lazy(() => z.union(variants));
+      const variants = Array.from({ length: isTagged ? 30 : 6 }, (_, index) =>
+        z.object({
+          ...isTagged && { kind: z.literal(index) },
+          [`branches${index}`]: z.array(step),
+          next: step.optional().describe("The next step"),
+          fallback: step.nullable(),
+          ...more,
+        }));
+      return z.object({ step });
+    };
+    for (const isTagged of [true, false]) {
+      assert.deepEqual(schemas(steps({}, isTagged), steps({ note: z.string().optional() }, isTagged)), []);
+    }
+  });
+
   it("handles recursive schemas", () => {
     const tree = (name: z.ZodType): z.ZodType => {
       const node: z.ZodType = z.object({
