@@ -261,7 +261,7 @@ export class Moment {
     // The others leave one slot free for a fan-out receiver's idle targets. Once several of its targets hold more slots
     // than a receiver with a backlog does, it may not take that one too, or hung targets would take one after another.
     const isBehind = (other: ReceiverSpec): boolean =>
-      hasBacklog(other) && (byReceiver.get(other)?.length ?? Infinity) < own.length;
+      hasBacklog(other) && (byReceiver.get(other)?.length ?? Infinity) < Math.min(own.length, capOf(other));
     const targets = new Set(own.flatMap(({ deliveries }) => deliveries.map(({ target }) => target)));
     if (unreserved === 1 && targets.size > 1 && others.some(isBehind)) return "reserved slots";
     const available = unreserved - this.#lingering(worker, delivery.receiver);

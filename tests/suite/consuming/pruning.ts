@@ -81,6 +81,15 @@ export const pruningCases: Cases = {
     assert.equal(await rowsOf(given), 0);
   },
 
+  "retryParked leaves pruning to a call that is outside the caller's transactions": async (given) => {
+    await expired(given, 1);
+    const one = cold(given);
+    await given.outbox([]).joining(() => retryParked(one));
+    assert.equal(await rowsOf(given), 1);
+    await retryParked(one);
+    assert.deepEqual([await rowsOf(given), given.logs.problems()], [0, []]);
+  },
+
   "retryParked deletes nothing with prune: false, a longer window or an aborted signal": async (given) => {
     await expired(given, 2);
     await retryParked(cold(given, { prune: false }));
