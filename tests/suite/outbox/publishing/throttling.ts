@@ -147,8 +147,8 @@ export const throttlingCases: Cases = each(aboutTime, {
   "a target's ordered keys drain through a limit that counts refused requests": (given) =>
     assertDrainsThroughSlidingWindow(given, { ...TO_ONE_TARGET, ordered: true }),
 
-  "a limit per minute that sends no Retry-After gets a minute's requests every 81 seconds": async (given) => {
-    assert.equal(await acceptedInMinuteWindows(given, {}), 3 * 30);
+  "a limit per minute that sends no Retry-After is used in full": async (given) => {
+    assert.equal(await acceptedInMinuteWindows(given, {}), 4 * 30);
   },
 
   "a rateLimit equal to the endpoint's limit per minute uses all of it": async (given) => {
