@@ -21,14 +21,15 @@ describe("suspensions", () => {
 
   it("doubles the wait after each refused probe, and counts the refusals of one wait once", () => {
     const { clock, suspensions } = given();
-    const waits = Array.from({ length: 5 }, () => {
-      const ms = suspensions.backOff("hooks", { maxMs: 500 });
+    const waits = Array.from({ length: 10 }, () => {
+      const ms = suspensions.backOff("hooks", { maxMs: 30_000 });
       clock.now += 10;
-      assert.equal(suspensions.backOff("hooks", { maxMs: 500 }), ms - 10);
+      assert.equal(suspensions.backOff("hooks", { maxMs: 30_000 }), ms - 10);
       clock.now += ms;
       return ms;
     });
-    assert.deepEqual(waits, [100, 200, 400, 500, 500]);
+    // The eighth wait ends 30 seconds after the first began.
+    assert.deepEqual(waits, [100, 200, 400, 800, 1600, 3200, 6400, 17_300, 30_000, 30_000]);
   });
 
   it("pauses only the affected lane, until its exclusive end time", () => {

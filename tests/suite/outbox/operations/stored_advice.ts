@@ -46,10 +46,10 @@ export const storedAdviceCases: Cases = {
     const both = given.outbox([onOrder("ledger"), onOrder("mail")]);
     await given.fire(both, order());
     await drainOutbox(given.outbox([onOrder("ledger")]));
-    assert.match((await given.row("mail")).lastError!, /call replayDeliveries with status: "orphaned"$/);
+    assert.match((await given.row("mail")).lastError!, /call replayDeliveries with receivers and status: "orphaned"$/);
 
     for (const expected of [{ succeeded: 1 }, {}]) {
-      await replayDeliveries(both, { status: "orphaned" });
+      await replayDeliveries(both, { receivers: ["mail"], status: "orphaned" });
       assert.deepEqual(await deliverPending(both), expected);
     }
     assert.deepEqual(await given.outcomes(), ["ledger succeeded 1", "mail succeeded 1"]);

@@ -207,12 +207,15 @@ export const throttlingCases: Cases = each(aboutTime, {
     const outbox = open(given, endpoint.broker, { ordered: true });
     await given.fire(outbox, ...upTo(45).map((key) => Paid({ n: 0, key: `refused ${key}` })));
     await using _ = await given.relay(outbox);
+    const backlogs: number[] = [];
     for (const n of upTo(200)) {
       await takeTime(2_000);
+      backlogs.push(n - 1 - endpoint.accepted.length);
       // These keys sort last, so the scan of keys meets the refused ones first.
       await given.fire(outbox, Paid({ n, key: `working ${n}` }));
     }
-    assert.ok(endpoint.accepted.length >= 190, `${endpoint.accepted.length} accepted`);
+    // The working keys fall behind during each run of refused probes, so a single moment would show only its phase.
+    assert.equal(Math.min(...backlogs.slice(100)), 0, "The working keys should still catch up in the second half");
   },
 
   "retries that keep getting Retry-After take no more slots": async (given) => {
