@@ -86,7 +86,8 @@ export interface RetryParkedOptions {
  *
  * Unless the setting `prune` is false, it also deletes the ids that are older than the consumer's `window`: at most ten
  * times `pruneBatchRows` (50,000) in a call. If that fails, it logs a warning and still resolves.
- * Without a `window`, it keeps ids for at least 90 days. Inside a transaction, it deletes none.
+ * Without a `window`, it keeps ids for at least 90 days. Inside one of owed's transactions or `outbox.joining`, it
+ * deletes none.
  *
  * @returns the outcomes, in processing order
  * @throws the database's error if it is unreachable

@@ -147,7 +147,7 @@ export const throttlingCases: Cases = each(aboutTime, {
   "a target's ordered keys drain through a limit that counts refused requests": (given) =>
     assertDrainsThroughSlidingWindow(given, { ...TO_ONE_TARGET, ordered: true }),
 
-  "a limit per minute that sends no Retry-After is used in full": async (given) => {
+  "a limit per minute that sends no Retry-After is used in full if a burst exhausts it": async (given) => {
     assert.equal(await acceptedInMinuteWindows(given, {}), 4 * 30);
   },
 
