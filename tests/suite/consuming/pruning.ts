@@ -199,5 +199,5 @@ export async function retriesWithoutPruning(storage: Storage): Promise<void> {
   assert.deepEqual(await retryParked(one), []);
   assert.equal(await receiveMessage(one, sent), "duplicate");
   assert.equal(logs.problems().length, 1, logs.everything);
-  assert.match(logs.problems()[0]!, /^warning: consumer billing could not prune its inbox .* or set prune: false$/);
+  assert.match(logs.problems()[0]!, /^warning: consumer billing could not prune its inbox .* or set prune: false, /);
 }
