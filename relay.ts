@@ -18,7 +18,7 @@ import { isStandardCommand, trackUse } from "./src/cli/entry_point.ts";
 import { exitCodes } from "./src/cli/exit_codes.ts";
 import { main } from "./src/cli/main.ts";
 import type { Outbox } from "./src/core.ts";
-import type { Storage } from "./src/storage/storage.ts";
+import type { Storage } from "./src/storage/contract/storage.ts";
 
 /** Options of {@linkcode relay}. Give one of them, to name the application to use when the command line names none. */
 export interface RelayCommandOptions {

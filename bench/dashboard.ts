@@ -11,7 +11,7 @@ import { createOutbox, event, receiver, type Storage } from "../mod.ts";
 import { createDashboard } from "../src/dashboard/mod.ts";
 import { fingerprintOf } from "../src/operations/shared/fingerprint.ts";
 import { postgresStorage } from "../src/storage/postgres/mod.ts";
-import { targetDigest } from "../src/storage/shared/keys.ts";
+import { targetDigest } from "../src/storage/contract/keys.ts";
 import { libsqlStorage } from "../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../tests/support/databases.ts";
 import { startPostgres } from "../tests/support/postgres_server.ts";

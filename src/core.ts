@@ -6,10 +6,10 @@ import { hasGlobalLimits } from "./declaration/receiver_limits.ts";
 import type { Registry } from "./declaration/registry.ts";
 import type { ResolvedSettings } from "./declaration/settings.ts";
 import type { Observers } from "./util/observers.ts";
-import type { Backend } from "./storage/backend.ts";
-import type { DatabaseCheck } from "./storage/database_check.ts";
-import type { RelayNeeds } from "./storage/operations.ts";
-import type { Storage } from "./storage/storage.ts";
+import type { Backend } from "./storage/contract/backend.ts";
+import type { DatabaseCheck } from "./storage/connection/database_check.ts";
+import type { RelayNeeds } from "./storage/contract/operations.ts";
+import type { Storage } from "./storage/contract/storage.ts";
 import type { Liveness } from "./util/liveness.ts";
 import { otherCopyHint, thisCopy } from "./util/copies.ts";
 

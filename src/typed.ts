@@ -5,7 +5,7 @@ import type { DeliveryContext } from "./declaration/context.ts";
 import type { AnyEvent, AnyEventDefinition, EventDefinition } from "./declaration/event.ts";
 import { type PayloadOf, type Receiver, receiver } from "./declaration/receiver.ts";
 import type { ReceiverOptions } from "./declaration/receiver_options.ts";
-import type { Storage } from "./storage/storage.ts";
+import type { Storage } from "./storage/contract/storage.ts";
 
 /** The type of `tx.client` on a storage, as in `TransactionOf<typeof storage>`. */
 export type TransactionOf<S> = S extends Storage<infer Client> ? Client : never;

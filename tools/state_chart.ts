@@ -1,11 +1,11 @@
 /**
- * Writes the chart of a delivery's states, as `src/storage/states.ts` has them, between the markers of a document.
+ * Writes the chart of a delivery's states, as `src/storage/contract/states.ts` has them, between the markers of a document.
  * Usage: state_chart.ts [file ...], by default docs/concepts.md
  * @module
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import process from "node:process";
-import { MOVES, SETTLED } from "../src/storage/states.ts";
+import { MOVES, SETTLED } from "../src/storage/contract/states.ts";
 
 const [START, END] = ["<!-- states -->", "<!-- /states -->"];
 

@@ -3,7 +3,7 @@
  * own `BEGIN`, `COMMIT`, `ROLLBACK` and `release()` do nothing, because the outbox owns the transaction.
  */
 import { hasMethods, LENT_CLIENT } from "../firing/join_orm.ts";
-import { boundaryIn, type DatabaseKind } from "../storage/shared/boundaries.ts";
+import { boundaryIn, type DatabaseKind } from "../storage/connection/boundaries.ts";
 import type { LentConnection } from "./adapter.ts";
 
 /** Given a statement that begins or ends a transaction, whether to report success without running it. */

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { CONNECTION_PROBE, hasMethods } from "../firing/join_orm.ts";
-import { type DatabaseKind, isPlainBegin } from "../storage/shared/boundaries.ts";
+import { type DatabaseKind, isPlainBegin } from "../storage/connection/boundaries.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
 import { lentConnection } from "./lent_connection.ts";

@@ -1,6 +1,6 @@
 /** Finishes an ORM's one-time setup before the outbox takes a connection to lend to it. */
-import { unavailable } from "../storage/shared/errors.ts";
-import type { Storage } from "../storage/storage.ts";
+import { unavailable } from "../storage/connection/errors.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 /** A symbol keeps the member out of the public `OrmAdapter`, and survives `{ ...adapter }`. */

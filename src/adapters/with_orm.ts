@@ -1,6 +1,6 @@
 import { hasMethods, joinable } from "../firing/join_orm.ts";
-import type { Answer, Settlement } from "../storage/settlement.ts";
-import type { Acknowledgement, Storage, StorageTransaction } from "../storage/storage.ts";
+import type { Answer, Settlement } from "../storage/contract/settlement.ts";
+import type { Acknowledgement, Storage, StorageTransaction } from "../storage/contract/storage.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { Loan } from "./loan.ts";
 import { afterSetup } from "./setup.ts";

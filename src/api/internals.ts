@@ -4,7 +4,7 @@
 export type {
   /** @ignore */ MessageHistoryRecord,
   /** @ignore */ NewFailure,
-} from "../storage/failures.ts";
+} from "../storage/contract/failures.ts";
 export type {
   /** @ignore */ Acknowledgement,
   /** @ignore */ AcknowledgementLimits,
@@ -111,7 +111,7 @@ export type {
   /** @ignore */ TargetQuota,
   /** @ignore */ TargetRecord,
   /** @ignore */ Workload,
-} from "../storage/mod.ts";
+} from "../storage/contract/mod.ts";
 export type {
   /** @ignore */ ActivitySample,
   /** @ignore */ ChainEvent,
@@ -123,4 +123,4 @@ export type {
   /** @ignore */ QueueSample,
   /** @ignore */ StorageSamples,
   /** @ignore */ TimeBuckets,
-} from "../storage/samples.ts";
+} from "../storage/contract/samples.ts";

@@ -42,4 +42,4 @@ export type { MessageSelection } from "../operations/recover/message_selection.t
 export type { Gap, Reconciled, ReconcileMessagesOptions } from "../operations/recover/reconcile.ts";
 export type { AlsoAs } from "../publishing/also_as.ts";
 export type { PublishedEvent, PublishOptions } from "../publishing/publish.ts";
-export type { DeadReason } from "../storage/mod.ts";
+export type { DeadReason } from "../storage/contract/mod.ts";

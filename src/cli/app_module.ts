@@ -1,6 +1,6 @@
 /** Finds the application among a module's exports, and checks that it is an outbox. */
 import { coreOf, inside, listOutboxes, type Outbox } from "../core.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { INSTALL_ADVICE } from "../util/copies.ts";
 import { warnOfUnreadFiles } from "./env_files.ts";
 import { ModuleLoadError } from "./load_advice.ts";

@@ -3,7 +3,7 @@ import type { Outbox } from "../core.ts";
 import { ineligibleDeliveries, type Skipped, withRemainder } from "../operations/recover/skipped.ts";
 import type { PreviewOptions } from "../operations/shared/preview.ts";
 import { onStop } from "../relay/signals.ts";
-import type { DeliveryMatch } from "../storage/event_log.ts";
+import type { DeliveryMatch } from "../storage/contract/event_log.ts";
 import type { Progress } from "../util/progress.ts";
 import { confirm, type ConfirmFlags, reportShortfall } from "./confirm.ts";
 import type { App } from "./open_app.ts";

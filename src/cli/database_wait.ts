@@ -1,6 +1,6 @@
 /** Implements `--wait-for-database` for the steps that `runRelay` does not cover. */
 import process from "node:process";
-import { isWorthWaitingFor, Startup } from "../storage/startup.ts";
+import { isWorthWaitingFor, Startup } from "../storage/connection/startup.ts";
 import { systemClock } from "../util/clock.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { openStorage } from "./open_storage.ts";

@@ -1,6 +1,6 @@
 // Chooses the deliveries that `owed show` prints in full on a terminal. An event may have hundreds.
 import type { ShownDelivery, ShownEvent } from "../operations/inspect/show.ts";
-import type { Status } from "../storage/states.ts";
+import type { Status } from "../storage/contract/states.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { pluralize } from "./output.ts";
 

@@ -1,5 +1,5 @@
 import { DatabaseUnreachable } from "../errors.ts";
-import { hasSqlState } from "../storage/shared/errors.ts";
+import { hasSqlState } from "../storage/connection/errors.ts";
 
 /** Process exit codes. A second signal exits with 128 plus the signal number. */
 export const exitCodes = {

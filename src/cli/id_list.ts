@@ -2,7 +2,7 @@
 // so a misread list would change the wrong rows. Ambiguous input is therefore rejected: `1,234` could be one id or two,
 // and `17<tab>3` could be an id and its attempt count.
 
-import { byId } from "../storage/shared/claimed.ts";
+import { byId } from "../storage/sql/claimed.ts";
 import { UsageError } from "./exit_codes.ts";
 
 /** The kind of id that a list holds. */

@@ -8,7 +8,7 @@ import { buffer } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
 import type { Outbox } from "../core.ts";
 import { unknownIds } from "../operations/inspect/lookups.ts";
-import { isDeliveryId } from "../storage/shared/keys.ts";
+import { isDeliveryId } from "../storage/contract/keys.ts";
 import { isEventId } from "../util/uuid.ts";
 import { decodeText } from "./decode_text.ts";
 import { type IdFormat, parseIdList } from "./id_list.ts";

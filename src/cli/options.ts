@@ -6,7 +6,7 @@ import { integer, string, type ValueParser } from "@optique/core/valueparser";
 import { path } from "@optique/run/valueparser";
 import { type Duration, durationFromText } from "../util/duration.ts";
 import { parsePastTime } from "../util/instant.ts";
-import { isDeliveryId } from "../storage/shared/keys.ts";
+import { isDeliveryId } from "../storage/contract/keys.ts";
 import { commandNames } from "./command_names.ts";
 
 /** The shared APP argument. Commands and ids are rejected, unless `isOther` accepts them for the command to read. */

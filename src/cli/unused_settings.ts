@@ -4,7 +4,7 @@
  * @module
  */
 import { coreOf, type Outbox } from "../core.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { readVariable, unquoted } from "../util/environment.ts";
 import { differ, type Place, placeOf } from "./database_place.ts";
 import { type LoadedVariables, warnOfUnloadedUrl } from "./env_files.ts";

@@ -8,11 +8,11 @@ import { OTHER_RELEASE_HINT, VERSION_SKEW_RETRY_MS } from "../retry/version_skew
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
 import { decideWithReruns } from "../retry/reruns.ts";
 import { excuseStaleStatement } from "../retry/stale_statements.ts";
-import type { InboxSettlement } from "../storage/inbox.ts";
+import type { InboxSettlement } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
-import { NO_HANDLER } from "../storage/waits.ts";
+import { NO_HANDLER } from "../storage/contract/waits.ts";
 import { logger } from "../util/log.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 

@@ -10,9 +10,9 @@ import { memberSlotsOf, type TransactionSlots } from "../delivery/executor/trans
 import { ambient, isAnyOpen, runWithAmbient } from "../firing/ambient.ts";
 import { ownTransaction } from "../firing/own_transaction.ts";
 import type { TxScope } from "../firing/transaction.ts";
-import { LockConflict } from "../storage/inbox.ts";
-import { blameOf } from "../storage/shared/errors.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import { LockConflict } from "../storage/contract/inbox.ts";
+import { blameOf } from "../storage/connection/errors.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { Blame } from "../util/failure_policy.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
@@ -30,8 +30,8 @@ import {
   type FailureSettlement,
   mismatched,
 } from "./decide_inbox_settlement.ts";
-import { serverTimeoutOf } from "../storage/shared/driver_errors.ts";
-import { openingError } from "../storage/shared/own_requests.ts";
+import { serverTimeoutOf } from "../storage/connection/driver_errors.ts";
+import { openingError } from "../storage/connection/own_requests.ts";
 
 const log = logger(["consuming"]);
 

@@ -1,4 +1,4 @@
-import type { ClaimedMessage } from "../storage/inbox.ts";
+import type { ClaimedMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import type { MessageAttempt } from "./context.ts";
 import type { Worker } from "./worker.ts";

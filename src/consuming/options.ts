@@ -7,8 +7,8 @@ import type { MessageDecoder } from "../messaging/decoder.ts";
 import { errorText } from "../retry/error_text.ts";
 import type { BackoffPolicy } from "../retry/backoff.ts";
 import { type Duration, longDuration, optional } from "../util/duration.ts";
-import type { DeadReason } from "../storage/inbox.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { DeadReason } from "../storage/contract/inbox.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import type { ConsumedMessage, ConsumerContext } from "./context.ts";
 import type { MessageHandler } from "./handler.ts";
 

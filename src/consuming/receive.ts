@@ -1,9 +1,9 @@
 // Processes a message when it arrives. "Inside" and "outside" refer to the consumer's `site` option: whether the
 // handler runs in the transaction that records the message. `retry.ts` handles the later attempts.
 
-import type { KeptMessage } from "../storage/inbox.ts";
-import type { Fence } from "../storage/settlement.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { KeptMessage } from "../storage/contract/inbox.ts";
+import type { Fence } from "../storage/contract/settlement.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
 import { decideOrRelease, decideRerun, DUE_NOW, runUnderClaim } from "./settle.ts";

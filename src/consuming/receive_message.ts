@@ -1,5 +1,5 @@
 import { MigrationsMissing } from "../errors.ts";
-import { rejectionScope } from "../storage/shared/errors.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
 import { workerName } from "../util/worker_name.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { InboxClaims, type Worker } from "./worker.ts";

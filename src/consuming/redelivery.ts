@@ -1,5 +1,5 @@
-import { canHoldParked, type HoldLease, type KeptMessage } from "../storage/inbox.ts";
-import type { Fence } from "../storage/settlement.ts";
+import { canHoldParked, type HoldLease, type KeptMessage } from "../storage/contract/inbox.ts";
+import type { Fence } from "../storage/contract/settlement.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { inTransaction, isLockConflict } from "./execute.ts";
 import { parkRedelivered } from "./receive.ts";

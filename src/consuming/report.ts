@@ -2,7 +2,7 @@ import { errorClass, withCause } from "../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
-import type { InboxMessage } from "../storage/inbox.ts";
+import type { InboxMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import { harmlessInJson, owedCommand } from "../util/command_line.ts";

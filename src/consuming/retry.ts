@@ -1,7 +1,7 @@
 import { DatabaseUnreachable } from "../errors.ts";
 import { outageWaitMs } from "../retry/backoff.ts";
-import { type ClaimedMessage, type InboxSettlement, LockConflict } from "../storage/inbox.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import { type ClaimedMessage, type InboxSettlement, LockConflict } from "../storage/contract/inbox.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { isUnreadable } from "../messaging/decode_envelope.ts";
 import {
@@ -35,7 +35,7 @@ import { readStored } from "./stored_message.ts";
 import { isolate } from "../util/async_context.ts";
 import type { Worker } from "./worker.ts";
 import type { TxScope } from "../firing/transaction.ts";
-import { serverTimeoutOf } from "../storage/shared/driver_errors.ts";
+import { serverTimeoutOf } from "../storage/connection/driver_errors.ts";
 
 /** Retries a claimed, parked message. Follows the steps of `receive`, but locks the row instead of inserting it. */
 export function retry(consumer: BoundConsumer, claimed: ClaimedMessage, worker: Worker): Promise<ConsumeOutcome> {

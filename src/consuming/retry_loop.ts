@@ -1,6 +1,6 @@
 import { logger } from "../util/log.ts";
 import { isCrashSuspect, SUSPECT_HINT, SUSPECT_WARNING } from "../retry/crash_suspect.ts";
-import type { ClaimedMessage } from "../storage/inbox.ts";
+import type { ClaimedMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { DUE_NOW } from "./settle.ts";
 import { claimParked } from "./receive_message.ts";

@@ -7,7 +7,7 @@ import { hostName, workerName } from "../util/worker_name.ts";
 import { deferredForStaleStatements } from "../retry/stale_statements.ts";
 import { VERSION } from "../version.ts";
 import { type Duration, optional } from "../util/duration.ts";
-import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
+import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/connection/startup.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { describeCause, failureCauseOf } from "../util/failure_policy.ts";
 import { errorType, LogThrottle } from "../util/log.ts";

@@ -1,8 +1,8 @@
 // Records and reports the outcome of a message whose inbox row this worker has claimed.
 
 import { logger } from "../util/log.ts";
-import type { InboxMessage, InboxSettlement } from "../storage/inbox.ts";
-import type { Fence } from "../storage/settlement.ts";
+import type { InboxMessage, InboxSettlement } from "../storage/contract/inbox.ts";
+import type { Fence } from "../storage/contract/settlement.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { callOnDead, type ConsumeOutcome, report, reportUnprocessed } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement } from "./decide_inbox_settlement.ts";

@@ -1,4 +1,4 @@
-import { rejectionScope } from "../storage/shared/errors.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
 import { errorType, logger, type LogThrottle } from "../util/log.ts";
 import { owedCommand } from "../util/command_line.ts";
 

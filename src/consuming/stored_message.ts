@@ -12,7 +12,7 @@ import {
 } from "../messaging/decode_envelope.ts";
 import { storedName } from "../messaging/names.ts";
 import type { IncomingMessage } from "../messaging/subscription.ts";
-import type { InboxMessage, KeptMessage } from "../storage/inbox.ts";
+import type { InboxMessage, KeptMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 
 /** A stored header that holds {@linkcode Arrival} as JSON. A sender's header of this name is overwritten. */

@@ -1,12 +1,12 @@
 import { NOT_IN_SET } from "../delivery/attempt/attempt.ts";
 import { LeaseRenewer } from "../delivery/attempt/lease_renewer.ts";
-import type { InboxSettlement } from "../storage/inbox.ts";
-import type { Fence } from "../storage/settlement.ts";
-import { latestClaims } from "../storage/shared/settle.ts";
+import type { InboxSettlement } from "../storage/contract/inbox.ts";
+import type { Fence } from "../storage/contract/settlement.ts";
+import { latestClaims } from "../storage/sql/settle.ts";
 import { WriteOutage } from "../util/write_outage.ts";
 import type { BoundConsumer } from "./consumer.ts";
-import { rejectionScope } from "../storage/shared/errors.ts";
-import { RequestWatch } from "../storage/shared/own_requests.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
+import { RequestWatch } from "../storage/connection/own_requests.ts";
 
 /** The state of one call to `runConsumer`, `receiveMessage` or `retryParked`. */
 export interface Worker {

@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { VersionSkew } from "../retry/version_skew.ts";
-import type { ClaimedDelivery } from "../storage/records.ts";
+import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { captureContext } from "../util/async_context.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
@@ -22,7 +22,7 @@ import type { Limiter } from "./limits/limiter.ts";
 import type { PauseCache } from "./pauses/pause_cache.ts";
 import type { Runner } from "./scheduler/scheduler.ts";
 import type { DeliveryState } from "./state.ts";
-import { RequestWatch } from "../storage/shared/own_requests.ts";
+import { RequestWatch } from "../storage/connection/own_requests.ts";
 
 const log = logger(["delivery"]);
 

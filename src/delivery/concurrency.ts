@@ -1,5 +1,5 @@
 import { DEFAULT_CONCURRENCY } from "../declaration/settings.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { logger } from "../util/log.ts";
 
 const log = logger(["delivery"]);

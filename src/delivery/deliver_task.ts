@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../core.ts";
 import type { TaskMessage } from "../declaration/task.ts";
 import { TaskRefused } from "../errors.ts";
 import { logger } from "../util/log.ts";
-import { isDeliveryId } from "../storage/shared/keys.ts";
+import { isDeliveryId } from "../storage/contract/keys.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { withHousekeeping } from "../firing/keep_alive.ts";

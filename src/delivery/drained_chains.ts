@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { describeCycle, MAX_CHAIN_DEPTH, stepName } from "../firing/chain.ts";
-import type { ClaimedDelivery } from "../storage/records.ts";
+import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
 import { uuidv7 } from "../util/uuid.ts";

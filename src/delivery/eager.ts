@@ -7,7 +7,7 @@
  * checks it for a backlog of older rows, and skips it while there is one.
  */
 import type { Core } from "../core.ts";
-import type { ClaimedDelivery } from "../storage/records.ts";
+import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { trackInBackground } from "../util/background.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";

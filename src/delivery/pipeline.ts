@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
-import type { ClaimedDelivery } from "../storage/records.ts";
-import type { ClaimOnlyRequest } from "../storage/storage.ts";
+import type { ClaimedDelivery } from "../storage/contract/records.ts";
+import type { ClaimOnlyRequest } from "../storage/contract/storage.ts";
 import type { Instant } from "../util/instant.ts";
 import { WriteOutage } from "../util/write_outage.ts";
 import { Admission, type AdmissionOptions } from "./admission/admission.ts";
@@ -20,9 +20,9 @@ import { PauseCache } from "./pauses/pause_cache.ts";
 import { Scheduler, type WaitLimits } from "./scheduler/scheduler.ts";
 import { CircuitBreaker } from "./breaker/circuit_breaker.ts";
 import { deliveryStateOf } from "./state.ts";
-import { RequestWatch } from "../storage/shared/own_requests.ts";
+import { RequestWatch } from "../storage/connection/own_requests.ts";
 import { realSleep } from "../util/clock.ts";
-import { RENEWAL_HEAD_START_MS } from "../storage/shared/deadline.ts";
+import { RENEWAL_HEAD_START_MS } from "../storage/connection/deadline.ts";
 
 /** Options of {@linkcode DeliveryPipeline}. */
 export interface DeliveryPipelineOptions

@@ -1,7 +1,7 @@
 import process from "node:process";
 import type { Core } from "../core.ts";
 import { DatabaseUnreachable } from "../errors.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { captureContext } from "../util/async_context.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";

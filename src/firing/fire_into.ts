@@ -4,7 +4,7 @@ import type { Core } from "../core.ts";
 import type { EventInstance } from "../declaration/event.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { DuplicateEvent } from "../errors.ts";
-import type { NewDelivery, NewEvent } from "../storage/records.ts";
+import type { NewDelivery, NewEvent } from "../storage/contract/records.ts";
 import type { OnCommitCall } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
 import { ChainStep, stepName } from "./chain.ts";

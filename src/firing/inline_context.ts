@@ -5,7 +5,7 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { NoLongerNeeded } from "../errors.ts";
 import { isolate } from "../util/async_context.ts";
 import { dateOf } from "../util/instant.ts";
-import type { NewEvent } from "../storage/records.ts";
+import type { NewEvent } from "../storage/contract/records.ts";
 import { type Ambient, ambient, ambientTransaction, type Cause, NO_SCOPE, runWithAmbient } from "./ambient.ts";
 import { isThrown } from "../retry/control_errors.ts";
 import { checkReturned, rejectTransactionCallback } from "../retry/handler_mistakes.ts";

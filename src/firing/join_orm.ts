@@ -2,8 +2,8 @@
  * Lets the outbox write in a transaction that an ORM opened. Each ORM is recognised by the shape of its objects, so
  * joining needs no setup. `adapters/` does the reverse: it lets an ORM write in the outbox's transaction.
  */
-import { QueryHandle } from "../storage/shared/query_handle.ts";
-import type { Storage, StorageTransaction } from "../storage/storage.ts";
+import { QueryHandle } from "../storage/connection/query_handle.ts";
+import type { Storage, StorageTransaction } from "../storage/contract/storage.ts";
 import { checkMembers } from "../util/lost_guards.ts";
 import { isPrisma8, prisma8Handle, requirePrismaOnPostgres } from "./prisma8.ts";
 

@@ -3,7 +3,7 @@
 
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, dependsOnCommit, filterCommitted, inFiringOrder, runAfterCommit } from "./after_commit.ts";

@@ -1,8 +1,8 @@
 // A transaction that is opened inside another needs a second connection. That works until so many overlap that the
 // outer ones hold the whole pool.
 
-import { poolOf } from "../storage/shared/pool_identity.ts";
-import type { Storage } from "../storage/storage.ts";
+import { poolOf } from "../storage/connection/pool_identity.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
 import { ambient, type AmbientTransaction } from "./ambient.ts";

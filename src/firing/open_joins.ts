@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 /** How long to wait for a lookup that may be queued behind the caller's own use of a connection. */

@@ -2,7 +2,7 @@
 // transaction's database, and the outbox, not finding it in its own, would skip the post-commit work. Only outboxes
 // with a name check for this, at the cost of one statement per join.
 import type { Core } from "../core.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";

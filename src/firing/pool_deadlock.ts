@@ -1,5 +1,5 @@
-import { isPoolExhaustedBy, poolOf } from "../storage/shared/pool_identity.ts";
-import type { Storage } from "../storage/storage.ts";
+import { isPoolExhaustedBy, poolOf } from "../storage/connection/pool_identity.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../util/shared_timer.ts";
 import type { AmbientTransaction } from "./ambient.ts";
 

@@ -9,7 +9,7 @@ import type { Receiver } from "../declaration/receiver.ts";
 import { decodePayload } from "../declaration/stored_payload.ts";
 import { PayloadRefused } from "../errors.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
-import type { NewEvent } from "../storage/records.ts";
+import type { NewEvent } from "../storage/contract/records.ts";
 import { RELOAD_ADVICE } from "../util/copies.ts";
 import { type InstantLike, instantOf } from "../util/instant.ts";
 import { logger } from "../util/log.ts";

@@ -1,6 +1,6 @@
 /** Runs the outbox's statements through Prisma 8, whose raw SQL takes a tagged template and declared columns. */
-import { splitAtPlaceholders } from "../storage/shared/placeholders.ts";
-import { QueryHandle } from "../storage/shared/query_handle.ts";
+import { splitAtPlaceholders } from "../storage/connection/placeholders.ts";
+import { QueryHandle } from "../storage/connection/query_handle.ts";
 
 /** A client or transaction of Prisma 8. */
 export interface Prisma8 {

@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import { decodePayload } from "../declaration/stored_payload.ts";
 import type { Receiver } from "../declaration/receiver.ts";
-import type { EventRecord, NewDelivery } from "../storage/records.ts";
+import type { EventRecord, NewDelivery } from "../storage/contract/records.ts";
 import { isolate } from "../util/async_context.ts";
 import type { Instant } from "../util/instant.ts";
 import { deliveryRow, type Due, DUE_NOW, dueOf, targetsOf } from "./deliveries.ts";

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Core, inside } from "../core.ts";
 import type { Tx } from "../declaration/context.ts";
-import type { StorageTransaction } from "../storage/storage.ts";
+import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
 import { drizzleSession, joinAny } from "./join_orm.ts";

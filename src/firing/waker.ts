@@ -1,4 +1,4 @@
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
 import { completesWithin } from "../util/timeout.ts";

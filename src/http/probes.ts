@@ -2,8 +2,8 @@ import type { Core } from "../core.ts";
 import { DatabaseUnreachable, MigrationsDiffer, MigrationsMissing } from "../errors.ts";
 import type { BrokerOutage } from "../util/liveness.ts";
 import { errorType } from "../util/log.ts";
-import type { MissingRight } from "../storage/operations.ts";
-import type { Migration } from "../storage/storage.ts";
+import type { MissingRight } from "../storage/contract/operations.ts";
+import type { Migration } from "../storage/contract/storage.ts";
 import { type CachedQuery, QueryTimeout } from "./cached_query.ts";
 
 /** A probe's result and JSON response body. */

@@ -3,7 +3,7 @@ import { DatabaseUnreachable } from "../errors.ts";
 import { trackInBackground } from "../util/background.ts";
 import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
-import type { Announcement, Storage } from "../storage/storage.ts";
+import type { Announcement, Storage } from "../storage/contract/storage.ts";
 import type { Declarer } from "./declarer.ts";
 
 const log = logger(["firing"]);

@@ -1,6 +1,6 @@
 import { type Declarant, declarationsOf, DECLARE_EVERY_MS } from "../operations/shared/declarations.ts";
 import type { Core, Role } from "../core.ts";
-import { rejectionScope } from "../storage/shared/errors.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";

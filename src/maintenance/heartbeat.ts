@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import type { WorkerReport } from "../operations/monitor/workers.ts";
-import { rejectionScope } from "../storage/shared/errors.ts";
-import { SLOW_COMMIT_MS } from "../storage/shared/standby_watch.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
+import { SLOW_COMMIT_MS } from "../storage/connection/standby_watch.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { sharedTimers } from "../util/shared_timer.ts";

@@ -3,7 +3,7 @@ import type { Core } from "../core.ts";
 import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
-import { rejectionScope } from "../storage/shared/errors.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { errorType, logger } from "../util/log.ts";

@@ -2,7 +2,7 @@
 // `fromDoubles` means that the sender is known to have serialized JavaScript numbers; see `quoteInexactNumbers`.
 import { Buffer, isUtf8 } from "node:buffer";
 import type { MessageData } from "../declaration/readings.ts";
-import type { DeadReason } from "../storage/inbox.ts";
+import type { DeadReason } from "../storage/contract/inbox.ts";
 import { type Decimals, quoteInexactNumbers } from "../util/exact_json.ts";
 
 /** Why a message is dead-lettered before it reaches a handler. Only a custom decoder's error may quote the message. */

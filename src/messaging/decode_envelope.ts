@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { PayloadLimits } from "../declaration/payload.ts";
 import type { MessageData } from "../declaration/readings.ts";
-import type { DeadReason, InboxMessage } from "../storage/inbox.ts";
+import type { DeadReason, InboxMessage } from "../storage/contract/inbox.ts";
 import { isDate, isInstance, isPromise } from "../util/realm.ts";
 import { isEventId } from "../util/uuid.ts";
 import {

@@ -1,6 +1,6 @@
 import { withoutMark } from "../declaration/stored_payload.ts";
 import { isoOf } from "../util/instant.ts";
-import type { EventRecord } from "../storage/records.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import { encodeHeader } from "./cloud_event.ts";
 import { toUriReference } from "./uri_reference.ts";
 

@@ -3,7 +3,7 @@ import { warnIfUnconverted } from "../declaration/unconverted_version.ts";
 import { type AnyEventDefinition, isEvent, publishedTopic } from "../declaration/event.ts";
 import { encodePayload, type PayloadLimits } from "../declaration/payload.ts";
 import { rejectUnknownOptions, requireCallable, show } from "../util/validation.ts";
-import type { EventRecord } from "../storage/records.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import { isBrokerOutage, isThrown } from "../retry/control_errors.ts";
 import { TopicUnavailable } from "../errors.ts";
 import { otherCopyHint } from "../util/copies.ts";

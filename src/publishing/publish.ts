@@ -8,7 +8,7 @@ import type { DurableContext } from "../delivery/executor/context.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
 import { checkReturned } from "../retry/handler_mistakes.ts";
 import { dateOf } from "../util/instant.ts";
-import type { EventRecord } from "../storage/records.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.ts";
 import { allConfirmed, type AlsoAs, otherVersionsOf, validateAlsoAs, type Version } from "./also_as.ts";
 import { TopicBreaker } from "./topic_breaker.ts";

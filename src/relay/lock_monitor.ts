@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { describeLocks, LOCK_HINT } from "../operations/inspect/table_locks.ts";
-import { CONSUMER_TABLES } from "../storage/waits.ts";
+import { CONSUMER_TABLES } from "../storage/contract/waits.ts";
 import { errorType, logger } from "../util/log.ts";
 
 const log = logger(["relay"]);

@@ -1,7 +1,7 @@
 /** Describes relays to the health probes: what each is called, and which others can replace it. */
 import type { Core } from "../core.ts";
 import { type LaneSelection, lanesOf, receiversOf, servesLane } from "../delivery/lanes.ts";
-import type { Startup } from "../storage/startup.ts";
+import type { Startup } from "../storage/connection/startup.ts";
 import type { RegisteredWorker } from "../util/worker_registry.ts";
 
 /** The duty of every relay, whatever its lanes. */

@@ -2,7 +2,7 @@ import { type Core, coreOf, isOutboxRecord, listOutboxes, type Outbox } from "..
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
 import { runMaintenance } from "../maintenance/maintenance_loop.ts";
-import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/startup.ts";
+import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/connection/startup.ts";
 import { inBackground } from "../util/background.ts";
 import type { LoopWatchdog, RelayLiveness } from "../util/liveness.ts";
 import { errorType, logger } from "../util/log.ts";

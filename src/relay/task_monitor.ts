@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import { isUntaken, oldestQueuedTask, TASK_WORKER_HINT } from "../operations/inspect/queued_tasks.ts";
 import type { UntakenTask } from "../operations/monitor/workers.ts";
-import type { DeliveryRecord } from "../storage/records.ts";
+import type { DeliveryRecord } from "../storage/contract/records.ts";
 import { logger } from "../util/log.ts";
 import { forgetWarning, warnOnce } from "../util/once.ts";
 

@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { foreignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
-import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/intake.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/contract/intake.ts";
 import { logger } from "../util/log.ts";
 import { hasWarned, warnOnce } from "../util/once.ts";
 import { roundMsOf } from "../maintenance/tasks.ts";

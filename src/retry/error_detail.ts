@@ -2,7 +2,7 @@
  * Converts whatever a handler threw into plain data for the failure history and the log. An error's members are the
  * `errors` of an `AggregateError`.
  */
-import type { ErrorDetail } from "../storage/failures.ts";
+import type { ErrorDetail } from "../storage/contract/failures.ts";
 import { isError, isInstance } from "../util/realm.ts";
 
 /** The most errors in one detail, counting causes and members. */

@@ -2,7 +2,7 @@
  * Formats errors as text, for a row's `last_error` column and for logs. Operators see failures grouped by a
  * fingerprint, which is derived from that column.
  */
-import type { ErrorDetail } from "../storage/failures.ts";
+import type { ErrorDetail } from "../storage/contract/failures.ts";
 import { isError } from "../util/realm.ts";
 import { errorDetail, hasNoText } from "./error_detail.ts";
 

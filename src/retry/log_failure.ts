@@ -1,6 +1,6 @@
 import { PayloadUndecodable, PayloadUpgradeFailed } from "../declaration/codec.ts";
 import { isThrown } from "./control_errors.ts";
-import type { ErrorDetail } from "../storage/failures.ts";
+import type { ErrorDetail } from "../storage/contract/failures.ts";
 import { isShown, type Properties, writeRecord } from "../util/console_log.ts";
 import { isCovered, type Logger, writesOnlyToTerminal } from "../util/log.ts";
 import { formatErrorDetail, summarizeError } from "./error_text.ts";

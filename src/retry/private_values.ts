@@ -8,8 +8,8 @@ import type { AnyEventDefinition } from "../declaration/event.ts";
 import type { Json } from "../declaration/json.ts";
 import { redact, REDACTED } from "../declaration/redact.ts";
 import type { Registry } from "../declaration/registry.ts";
-import type { ErrorDetail, NewFailure } from "../storage/failures.ts";
-import type { NewEvent } from "../storage/records.ts";
+import type { ErrorDetail, NewFailure } from "../storage/contract/failures.ts";
+import type { NewEvent } from "../storage/contract/records.ts";
 import { quoteInexactNumbers } from "../util/exact_json.ts";
 import { storable } from "./error_text.ts";
 

@@ -2,7 +2,7 @@
  * Counts how often each delivery or message has been rerun without using an attempt, so that such reruns back off.
  * Their rows do not store that number, so each process keeps its own count.
  */
-import type { Settlement } from "../storage/settlement.ts";
+import type { Settlement } from "../storage/contract/settlement.ts";
 import { setBounded } from "../util/bounded_map.ts";
 import type { Clock } from "../util/clock.ts";
 import { stateOf } from "../util/resettable_state.ts";

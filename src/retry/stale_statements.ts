@@ -1,9 +1,9 @@
-import { isStaleStatement } from "../storage/shared/driver_errors.ts";
+import { isStaleStatement } from "../storage/connection/driver_errors.ts";
 import type { Clock } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { isControlError } from "./control_errors.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 import { stateOf } from "../util/resettable_state.ts";
 
 const log = logger(["delivery"]);

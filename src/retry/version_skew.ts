@@ -1,4 +1,4 @@
-import type { Fence } from "../storage/settlement.ts";
+import type { Fence } from "../storage/contract/settlement.ts";
 import { setBounded } from "../util/bounded_map.ts";
 import type { Clock } from "../util/clock.ts";
 import type { ReleaseMismatch } from "../declaration/release_mismatch.ts";

@@ -5,7 +5,7 @@ import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import type { Outbox } from "../core.ts";
 import type { Tx } from "../declaration/context.ts";
 import { deliveryTarget } from "../firing/target.ts";
-import type { EventRecord } from "../storage/records.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import { matches, type PartOf } from "./matches.ts";
 
 /** Options of {@linkcode assertFired}. */

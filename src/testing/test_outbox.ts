@@ -3,7 +3,7 @@ import { declareTest } from "../util/test_mode.ts";
 import type { Outbox } from "../core.ts";
 import { buildOutbox, type CreateOutboxOptions } from "../outbox.ts";
 import { type LibsqlClient, libsqlStorage, type LibsqlTransaction } from "../storage/sqlite/mod.ts";
-import type { Storage } from "../storage/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
 
 /** Options of {@linkcode testOutbox}: those of `createOutbox`, with `client` instead of `storage`. */
 export interface TestOutboxOptions<Tx extends LibsqlTransaction> extends Omit<CreateOutboxOptions<Tx>, "storage"> {

@@ -11,7 +11,7 @@ import {
   type ReceiverOptions,
   type TaskBackend,
 } from "../../mod.ts";
-import type { DeliveryRecord } from "../../src/storage/records.ts";
+import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../support/databases.ts";
 import { waitFor } from "../support/wait_for.ts";

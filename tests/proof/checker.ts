@@ -1,5 +1,5 @@
 import type { Instant } from "../../src/util/instant.ts";
-import type { DeliveryRecord } from "../../src/storage/records.ts";
+import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
 import { COUNTED, type Counts, type DatabaseState, type StoredRow } from "./database_state.ts";
 
 /** The invariants that must survive any fault. */

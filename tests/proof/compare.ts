@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Instant } from "../../src/util/instant.ts";
-import type { DeliveryRecord, ReceiverHealthRecord } from "../../src/storage/records.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { DeliveryRecord, ReceiverHealthRecord } from "../../src/storage/contract/records.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 import type { Model, ModelRow } from "./model.ts";
 import { GRACE_MS, RECEIVERS } from "./steps.ts";
 

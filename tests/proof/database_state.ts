@@ -1,8 +1,8 @@
 import { type Outbox, outboxHealth } from "../../mod.ts";
 import { coreOf } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
-import type { DeliveryRecord } from "../../src/storage/records.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 import type { Row } from "../suite/storage/harness.ts";
 import { patientHealthApp } from "../support/health_app.ts";
 import type { DirectSql, Owed } from "./ledger.ts";

@@ -1,6 +1,6 @@
 import type { Connection } from "mysql2/promise";
 import type { DeliveryContext } from "../../mod.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 import { execute } from "../processes/e2e/app.ts";
 import type { OpenDatabase, Row } from "../suite/storage/harness.ts";
 import { takeTime, waitFor } from "../support/wait_for.ts";

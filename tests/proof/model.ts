@@ -1,8 +1,8 @@
 import type { Instant } from "../../src/util/instant.ts";
-import type { DeleteWhen } from "../../src/storage/records.ts";
-import type { Answer, Fence, Settlement } from "../../src/storage/settlement.ts";
-import { columnsOf } from "../../src/storage/shared/settle.ts";
-import type { Status } from "../../src/storage/states.ts";
+import type { DeleteWhen } from "../../src/storage/contract/records.ts";
+import type { Answer, Fence, Settlement } from "../../src/storage/contract/settlement.ts";
+import { columnsOf } from "../../src/storage/sql/settle.ts";
+import type { Status } from "../../src/storage/contract/states.ts";
 
 /** The expected state of a delivery. */
 export interface ModelRow {

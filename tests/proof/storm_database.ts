@@ -2,7 +2,7 @@ import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { roleOf } from "../../src/storage/postgres/roles.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 import type { Kind } from "../processes/e2e/deployment.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { holdSnapshot } from "../support/snapshot.ts";

@@ -4,7 +4,7 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers";
-import { MIGRATION_DEADLINE_MS } from "../../src/storage/shared/deadline.ts";
+import { MIGRATION_DEADLINE_MS } from "../../src/storage/connection/deadline.ts";
 import { rearmSharedTimer, startTimer } from "../../src/util/shared_timer.ts";
 import { followSource, moveClock } from "./monotonic_clock.ts";
 import { takeTime, turn, waitFor } from "./wait_for.ts";

@@ -1,6 +1,6 @@
 import { Pool } from "pg";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 import { newBunSql } from "./bun_sql.ts";
 import { postgresJsVersions } from "./postgresjs.ts";
 

@@ -6,10 +6,10 @@ import assert from "node:assert/strict";
 import type { Client, InArgs, InStatement, TransactionMode } from "@libsql/client";
 import postgres3, { type TransactionSql } from "postgres";
 import postgres from "postgres4";
-import { type Backend, completeStorage } from "../../src/storage/backend.ts";
+import { type Backend, completeStorage } from "../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../src/storage/storage.ts";
+import type { Storage } from "../../src/storage/contract/storage.ts";
 
 export type StorageCall = (storage: Backend) => Promise<unknown>;
 

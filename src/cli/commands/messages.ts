@@ -14,7 +14,7 @@ import {
 } from "../../operations/recover/dead_messages.ts";
 import { unknownMessageIds } from "../../operations/inspect/lookups.ts";
 import { type Gap, reconcileMessages } from "../../operations/recover/reconcile.ts";
-import { DEAD_REASONS } from "../../storage/inbox.ts";
+import { DEAD_REASONS } from "../../storage/contract/inbox.ts";
 import {
   appArgument,
   definedOptions,

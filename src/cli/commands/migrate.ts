@@ -3,7 +3,7 @@ import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { onStop } from "../../relay/signals.ts";
-import { isDatabaseDown } from "../../storage/startup.ts";
+import { isDatabaseDown } from "../../storage/connection/startup.ts";
 import { DatabaseWait } from "../database_wait.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { DEFAULT_FILE } from "../env_files.ts";

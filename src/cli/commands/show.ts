@@ -3,7 +3,7 @@ import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { argument, option } from "@optique/core/primitives";
 import type { ValueParser } from "@optique/core/valueparser";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { showMessage, type ShownMessage } from "../../operations/inspect/attempt_history.ts";
 import { eventIdOfDelivery } from "../../operations/inspect/lookups.ts";
 import { showEvent, type ShownEvent } from "../../operations/inspect/show.ts";

@@ -1,7 +1,7 @@
 import { html } from "hono/html";
 import { showMessage } from "../../operations/inspect/attempt_history.ts";
 import { Preview } from "../../operations/shared/preview.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import { type Action, type ActionResult, INPUTS, returnUrl, selectionOf } from "../actions.ts";
 import { invalidMark } from "../filters.ts";
 import { type Fields, href, type PageContext, type RequestError, withUserInput } from "../request.ts";

@@ -10,7 +10,7 @@ import {
   summarizeReceivers,
   withGaps,
 } from "../../operations/summaries/receivers.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { backlogStats, gapBanner, obstacleBanners, pauseBanners } from "../ui/backlog.ts";
 import { activityCharts, chartPeriodOf } from "../ui/charts.ts";

@@ -6,8 +6,8 @@ import { listEvents } from "../../operations/inspect/list_events.ts";
 import { listTargets } from "../../operations/inspect/list_targets.ts";
 import { eventIdOfDelivery, unknownIds } from "../../operations/inspect/lookups.ts";
 import { causationTree } from "../../operations/summaries/causation.ts";
-import { isSupported } from "../../storage/backend.ts";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
 import { currentUrl, href, type PageContext, periodOf, readFilter } from "../request.ts";
 import {

@@ -1,8 +1,8 @@
 /**
  * `ctx.acknowledge` records an outcome from inside a handler, so its wait for a lock looks like the handler's failure.
  */
-import type { Answer } from "../../storage/settlement.ts";
-import { serverTimeoutOf } from "../../storage/shared/driver_errors.ts";
+import type { Answer } from "../../storage/contract/settlement.ts";
+import { serverTimeoutOf } from "../../storage/connection/driver_errors.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "./attempt.ts";
 import type { WriteProbe } from "./write_probe.ts";

@@ -1,6 +1,6 @@
-import type { Fence } from "../../storage/settlement.ts";
-import { claimKey, latestClaims } from "../../storage/shared/settle.ts";
-import type { Renewal } from "../../storage/storage.ts";
+import type { Fence } from "../../storage/contract/settlement.ts";
+import { claimKey, latestClaims } from "../../storage/sql/settle.ts";
+import type { Renewal } from "../../storage/contract/storage.ts";
 import { realSleep } from "../../util/clock.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";

@@ -1,5 +1,5 @@
-import type { FencedSettlement } from "../../storage/settlement.ts";
-import type { Storage } from "../../storage/storage.ts";
+import type { FencedSettlement } from "../../storage/contract/settlement.ts";
+import type { Storage } from "../../storage/contract/storage.ts";
 
 /** No claim has this fence, so writing it changes nothing. It still needs every table lock that an outcome needs. */
 const NO_OUTCOME: FencedSettlement = {

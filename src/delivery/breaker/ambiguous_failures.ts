@@ -1,5 +1,5 @@
 import type { Evidence } from "../../retry/decide_settlement.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { destinationOf, isFirstTry } from "./destination.ts";
 

@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
-import type { Destination, StoredOutcome } from "../../storage/destinations.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import type { StorageTransaction } from "../../storage/transaction.ts";
+import type { Destination, StoredOutcome } from "../../storage/contract/destinations.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";

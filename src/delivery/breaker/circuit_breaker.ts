@@ -33,7 +33,7 @@ import {
   unavailabilityOf,
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";

@@ -1,5 +1,5 @@
 /** A destination is what the breaker judges as up or down: a receiver, or one of its fan-out targets. */
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 
 /** How many targets of a receiver are remembered. A forgotten one is treated as new. */
 export const MAX_TARGETS = 10_000;

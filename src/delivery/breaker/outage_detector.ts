@@ -1,4 +1,4 @@
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { destinationOf, MAX_TARGETS } from "./destination.ts";
 

@@ -1,5 +1,5 @@
-import type { StoredOutcome } from "../../storage/destinations.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { StoredOutcome } from "../../storage/contract/destinations.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { destinationOf, isFirstTry, MAX_TARGETS } from "./destination.ts";
 

@@ -5,8 +5,8 @@
 import type { Core } from "../../core.ts";
 import { errorDetail } from "../../retry/error_detail.ts";
 import { type Mask, type Masked, maskOf, storedPrivateValues, withMask } from "../../retry/private_values.ts";
-import type { NewFailure } from "../../storage/failures.ts";
-import type { Settlement } from "../../storage/settlement.ts";
+import type { NewFailure } from "../../storage/contract/failures.ts";
+import type { Settlement } from "../../storage/contract/settlement.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 
 /** The history's name for each kind of settlement that gets an entry. */

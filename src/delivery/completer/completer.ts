@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
 import { runAfterCommit } from "../../firing/after_commit.ts";
 import type { TxScope } from "../../firing/transaction.ts";
-import type { Answer, FencedSettlement } from "../../storage/settlement.ts";
-import { columnsOf } from "../../storage/shared/settle.ts";
+import type { Answer, FencedSettlement } from "../../storage/contract/settlement.ts";
+import { columnsOf } from "../../storage/sql/settle.ts";
 import type { Instant } from "../../util/instant.ts";
 import { LogThrottle } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
@@ -14,7 +14,7 @@ import {
   type SettlementBatcherOptions,
   type WriteResult,
 } from "./settlement_batcher.ts";
-import { RequestWatch } from "../../storage/shared/own_requests.ts";
+import { RequestWatch } from "../../storage/connection/own_requests.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
 
 /** How many attempts ended in each status. Statuses with a count of zero are omitted. */

@@ -6,7 +6,7 @@ import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
-import { columnsOf } from "../../storage/shared/settle.ts";
+import { columnsOf } from "../../storage/sql/settle.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
 import { errorClass, withCause } from "../../retry/error_text.ts";

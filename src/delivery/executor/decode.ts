@@ -3,11 +3,11 @@ import { decodePayload } from "../../declaration/stored_payload.ts";
 import { isIntake } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
 import { describeUnhandled, OTHER_RELEASE_HINT, type VersionSkew } from "../../retry/version_skew.ts";
-import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/shared/erased.ts";
+import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/contract/erased.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { type ReleaseMismatch, releaseMismatchOf } from "../../declaration/release_mismatch.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { logger } from "../../util/log.ts";
 
 const log = logger(["delivery"]);

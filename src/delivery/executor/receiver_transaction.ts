@@ -3,9 +3,9 @@ import { LeaseLost } from "../../errors.ts";
 import { isAnyOpen } from "../../firing/ambient.ts";
 import { TxScope } from "../../firing/transaction.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
-import type { Answer, Settlement } from "../../storage/settlement.ts";
-import { mayBeOutage } from "../../storage/shared/errors.ts";
-import type { Acknowledgement, StorageTransaction } from "../../storage/storage.ts";
+import type { Answer, Settlement } from "../../storage/contract/settlement.ts";
+import { mayBeOutage } from "../../storage/connection/errors.ts";
+import type { Acknowledgement, StorageTransaction } from "../../storage/contract/storage.ts";
 import { realSleep } from "../../util/clock.ts";
 import { UNLIMITED_MS } from "../../util/duration.ts";
 import { failureCauseOf } from "../../util/failure_policy.ts";
@@ -13,7 +13,7 @@ import type { WriteOutage } from "../../util/write_outage.ts";
 import type { Attempt, AttemptTransaction } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 import { type Release, transactionSlotsOf } from "./transaction_slots.ts";
-import { openingError, type RequestWatch } from "../../storage/shared/own_requests.ts";
+import { openingError, type RequestWatch } from "../../storage/connection/own_requests.ts";
 import type { WriteProbe } from "../attempt/write_probe.ts";
 
 /** Options of {@linkcode ReceiverTransaction}. */

@@ -1,5 +1,5 @@
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import type { Position } from "../../storage/storage.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import type { Position } from "../../storage/contract/storage.ts";
 
 /** A slower claim has probably scanned many dead index entries. */
 const SLOW_MS = 2;

@@ -1,10 +1,10 @@
 import type { Core } from "../../core.ts";
-import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/intake.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import type { Fence } from "../../storage/settlement.ts";
-import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/shared/claimed.ts";
-import { columnsOf } from "../../storage/shared/settle.ts";
-import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/storage.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import type { Fence } from "../../storage/contract/settlement.ts";
+import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/sql/claimed.ts";
+import { columnsOf } from "../../storage/sql/settle.ts";
+import type { ClaimedReceiver, ClaimOnlyRequest, Position } from "../../storage/contract/storage.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
 import { kindOf, type PlannedClaim } from "../admission/policy.ts";

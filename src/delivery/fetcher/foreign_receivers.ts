@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import type { LastAnnouncement } from "../../storage/applications.ts";
-import { INTAKE_KEY } from "../../storage/intake.ts";
+import type { LastAnnouncement } from "../../storage/contract/applications.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 

@@ -1,8 +1,8 @@
 import { setImmediate } from "node:timers";
 import type { Core } from "../../core.ts";
 import { isIntake } from "../../declaration/receiver.ts";
-import type { HandOverRequest } from "../../storage/hand_over.ts";
-import { orderKeyOf } from "../../storage/shared/keys.ts";
+import type { HandOverRequest } from "../../storage/contract/hand_over.ts";
+import { orderKeyOf } from "../../storage/contract/keys.ts";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { type ClaimResult, MAX_CLAIM_BYTES } from "./fetcher.ts";

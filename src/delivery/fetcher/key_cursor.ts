@@ -1,5 +1,5 @@
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import { orderKeyOf } from "../../storage/shared/keys.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { orderKeyOf } from "../../storage/contract/keys.ts";
 
 /** After this many consecutive claims in which the scan did not advance, the next claim is reserved for it. */
 const MAX_CLAIMS_WITHOUT_SCAN = 3;

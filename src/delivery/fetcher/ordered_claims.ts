@@ -4,10 +4,10 @@
  */
 import type { Core } from "../../core.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { OrderedReceiver } from "../../storage/ordered.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import type { ClaimSize } from "../../storage/shared/claimed.ts";
-import type { StorageTransaction } from "../../storage/storage.ts";
+import type { OrderedReceiver } from "../../storage/contract/ordered.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import type { ClaimSize } from "../../storage/sql/claimed.ts";
+import type { StorageTransaction } from "../../storage/contract/storage.ts";
 import { leaseOf } from "../attempt/attempt.ts";
 import type { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";

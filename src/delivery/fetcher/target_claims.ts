@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import { byClaimOrder, type ClaimSize, isFilled, remainingAfter } from "../../storage/shared/claimed.ts";
-import { orderKeyOf } from "../../storage/shared/keys.ts";
-import type { StorageTransaction } from "../../storage/transaction.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { byClaimOrder, type ClaimSize, isFilled, remainingAfter } from "../../storage/sql/claimed.ts";
+import { orderKeyOf } from "../../storage/contract/keys.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Admission } from "../admission/admission.ts";
 import { hasSlotFor, mayHoldTargets, type PlannedClaim, planTargets } from "../admission/policy.ts";

@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
-import { byId } from "../../storage/shared/claimed.ts";
+import { byId } from "../../storage/sql/claimed.ts";
 import { UPCOMING_ROWS } from "../../storage/sql/targets.ts";
-import type { RecentDelivery, TargetedReceiver } from "../../storage/targets.ts";
-import type { StorageTransaction } from "../../storage/transaction.ts";
+import type { RecentDelivery, TargetedReceiver } from "../../storage/contract/targets.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";

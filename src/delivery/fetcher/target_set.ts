@@ -4,7 +4,7 @@
  *
  * For an ordered receiver, a claim scans a target's ordering keys for a head: a key's first owed delivery.
  */
-import type { ClaimedTargets, TargetQuota } from "../../storage/targets.ts";
+import type { ClaimedTargets, TargetQuota } from "../../storage/contract/targets.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** How many targets `trim` keeps. A sweep finds the others again. */

@@ -7,7 +7,7 @@
  *   `[[200, 4], [900, 5]]`, one more attempt may start at time 1000, and five at time 1200.
  */
 import type { ReceiverLimits } from "../../declaration/receiver_limits.ts";
-import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
+import type { LimitRecord, LimitUsage } from "../../storage/contract/limits.ts";
 
 /** Starts within the same hundredth of the period share an entry, which bounds the record's size. */
 const ENTRIES_PER_PERIOD = 100;

@@ -1,9 +1,9 @@
 import type { Core } from "../../core.ts";
 import { isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
-import type { LimitRecord, LimitUsage } from "../../storage/limits.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import { targetKey } from "../../storage/shared/keys.ts";
-import type { StorageTransaction } from "../../storage/storage.ts";
+import type { LimitRecord, LimitUsage } from "../../storage/contract/limits.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { targetKey } from "../../storage/contract/keys.ts";
+import type { StorageTransaction } from "../../storage/contract/storage.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";

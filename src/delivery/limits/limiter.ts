@@ -1,10 +1,10 @@
 import type { Core } from "../../core.ts";
 import type { Receiver } from "../../declaration/receiver.ts";
 import { hasGlobalLimits, isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import { targetKey } from "../../storage/shared/keys.ts";
-import type { StorageTransaction } from "../../storage/storage.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { targetKey } from "../../storage/contract/keys.ts";
+import type { StorageTransaction } from "../../storage/contract/storage.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { Hold } from "../admission/policy.ts";

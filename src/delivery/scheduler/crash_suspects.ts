@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { isCrashSuspect, SUSPECT_HINT, SUSPECT_WARNING } from "../../retry/crash_suspect.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
-import { byClaimOrder } from "../../storage/shared/claimed.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { byClaimOrder } from "../../storage/sql/claimed.ts";
 import { logger } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import { destinationOf } from "../breaker/destination.ts";

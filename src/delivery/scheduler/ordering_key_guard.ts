@@ -1,5 +1,5 @@
-import { orderKeyOf } from "../../storage/shared/keys.ts";
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import { orderKeyOf } from "../../storage/contract/keys.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 
 /**
  * Keeps two handlers with the same ordering key from overlapping in this process. A timeout or a lost lease ends an

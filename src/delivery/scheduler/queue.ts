@@ -2,7 +2,7 @@
  * The data structures in which `Scheduler` keeps claimed deliveries until a slot is free to run them. The rows of one
  * claim form a `Submission`, and are spread over one `AttemptQueue` for each receiver or target.
  */
-import type { ClaimedDelivery } from "../../storage/records.ts";
+import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import type { WaitingRows } from "../admission/admission.ts";
 import type { ReceiverState } from "../admission/receiver_state.ts";
 import type { BatchGroup, TargetState } from "../admission/target_shares.ts";

@@ -2,7 +2,7 @@ import { type Core, coreOf, needsOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { DatabaseUnreachable, MigrationsDiffer } from "../../errors.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
-import type { DatabaseFault, MissingRight } from "../../storage/operations.ts";
+import type { DatabaseFault, MissingRight } from "../../storage/contract/operations.ts";
 import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";

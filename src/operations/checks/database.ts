@@ -1,4 +1,4 @@
-import type { DeadRows, HeldSnapshot, Inspection } from "../../storage/operations.ts";
+import type { DeadRows, HeldSnapshot, Inspection } from "../../storage/contract/operations.ts";
 import { type Finding, formatDuration } from "./finding.ts";
 import { owedCommand } from "../../util/command_line.ts";
 

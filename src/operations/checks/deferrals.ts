@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import type { PauseSnapshot } from "../../storage/pauses.ts";
-import type { HealthRecord } from "../../storage/records.ts";
+import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import type { HealthRecord } from "../../storage/contract/records.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { LiveRelay } from "../monitor/workers.ts";

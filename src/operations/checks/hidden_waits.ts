@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
-import type { DeliveryRecord, HealthRecord, ReceiverHealthRecord } from "../../storage/records.ts";
-import { EXAMINED_ROWS } from "../../storage/waits.ts";
+import type { DeliveryRecord, HealthRecord, ReceiverHealthRecord } from "../../storage/contract/records.ts";
+import { EXAMINED_ROWS } from "../../storage/contract/waits.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
 import { otherReleaseNeeded } from "../inspect/other_release.ts";
 import { oldestQueuedTask, TASK_WORKER_HINT } from "../inspect/queued_tasks.ts";

@@ -1,8 +1,8 @@
 import { type Core, DEFAULT_APP } from "../../core.ts";
-import type { DeclarationRecord } from "../../storage/applications.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { Inspection, PruneCandidate } from "../../storage/operations.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
+import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { Inspection, PruneCandidate } from "../../storage/contract/operations.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type AppRetention, type PrunePolicy, prunePolicyOf } from "../remove/prune_policy.ts";
 import { howToForget, isRecent, profilesIn, type StoredProfile } from "../shared/declarations.ts";

@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import { CONSUMER_TABLES, type TableLock } from "../../storage/waits.ts";
+import { CONSUMER_TABLES, type TableLock } from "../../storage/contract/waits.ts";
 import { realSleep } from "../../util/clock.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { describeLocks, LOCK_HINT } from "../inspect/table_locks.ts";
@@ -7,7 +7,7 @@ import { type Finding, OVERDUE_MS } from "./finding.ts";
 import type { Instant } from "../../util/instant.ts";
 import { currentTime } from "../monitor/monitoring.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
 import { logger } from "../../util/log.ts";
 
 const log = logger(["storage"]);

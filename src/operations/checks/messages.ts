@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
-import type { ConsumerHealthRecord } from "../../storage/inbox.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
-import type { ParkedMessages } from "../../storage/waits.ts";
+import type { ConsumerHealthRecord } from "../../storage/contract/inbox.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
+import type { ParkedMessages } from "../../storage/contract/waits.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import type { Instant } from "../../util/instant.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";

@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
-import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/intake.ts";
-import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/operations.ts";
-import { ERASED_SUFFIX } from "../../storage/shared/erased.ts";
+import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
+import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/contract/operations.ts";
+import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 
 /** Finds mismatches between owed deliveries, local declarations and other processes' receivers. */

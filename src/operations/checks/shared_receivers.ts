@@ -1,6 +1,6 @@
-import type { DeclarationRecord } from "../../storage/applications.ts";
-import { INTAKE_KEY } from "../../storage/intake.ts";
-import type { Inspection } from "../../storage/operations.ts";
+import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
+import type { Inspection } from "../../storage/contract/operations.ts";
 import { arePartsOfOne, type Declarant, isRecent, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
 import type { Finding } from "./finding.ts";
 

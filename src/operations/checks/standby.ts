@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
 import {
   describeStandbyWait,
   LOST_MAJORITY,
@@ -7,7 +7,7 @@ import {
   NO_STANDBY,
   STANDBY_HINT,
   type StandbyState,
-} from "../../storage/standby.ts";
+} from "../../storage/contract/standby.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Finding } from "./finding.ts";
 

@@ -1,6 +1,6 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { FailureRecord, MessageHistoryRecord } from "../../storage/failures.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { FailureRecord, MessageHistoryRecord } from "../../storage/contract/failures.ts";
 import { rejectUnknownOptions, requireFlag, show } from "../../util/validation.ts";
 import { messagePayload, type ShownPayload } from "./shown_payload.ts";
 

@@ -2,7 +2,7 @@ import { coreOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions, requireCallable } from "../../util/validation.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import type { EndedRecord } from "../../storage/operations.ts";
+import type { EndedRecord } from "../../storage/contract/operations.ts";
 import { endedPages } from "../shared/ended.ts";
 import { requireKeys, requireStatus, requireTarget } from "../shared/filters.ts";
 import { fingerprintOf, requireFingerprint } from "../shared/fingerprint.ts";

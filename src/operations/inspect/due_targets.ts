@@ -3,8 +3,8 @@ import type { Core } from "../../core.ts";
 import { isGlobal } from "../../declaration/receiver_limits.ts";
 import { SWEEP_WINDOW, targetedOf } from "../../delivery/fetcher/target_finder.ts";
 import { reachedLimit } from "../../delivery/limits/allowance.ts";
-import { targetKey } from "../../storage/shared/keys.ts";
-import type { DueTarget } from "../../storage/targets.ts";
+import { targetKey } from "../../storage/contract/keys.ts";
+import type { DueTarget } from "../../storage/contract/targets.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** Yields the targets that have a due, unclaimed delivery. Costs one index probe per target. Requires the indexes. */

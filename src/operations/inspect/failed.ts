@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
 import { rejectUnknownOptions, requireCallable } from "../../util/validation.ts";
-import type { FailedRecord } from "../../storage/operations.ts";
+import type { FailedRecord } from "../../storage/contract/operations.ts";
 import { type DeliveryExample, exampleOf, groupKeyOf } from "./dead.ts";
 import { BATCH_ROWS, pagesOf, requireKeys, requireTarget } from "../shared/filters.ts";
 import { fingerprintOf } from "../shared/fingerprint.ts";

@@ -1,7 +1,7 @@
 import { setImmediate } from "node:timers/promises";
 import { coreOf, type Outbox } from "../../core.ts";
 import { isDerivedMessageId, messageIdOfTarget, messageIdOfVersion } from "../../messaging/message_id.ts";
-import { byId } from "../../storage/shared/claimed.ts";
+import { byId } from "../../storage/sql/claimed.ts";
 import { type DeliveryPage, listDeliveries, type ListDeliveriesOptions, matchOf } from "./list_deliveries.ts";
 
 export { isDerivedMessageId };

@@ -1,14 +1,14 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import type {
   DeliverySearch,
   ListedDelivery,
   ListedStatus,
   StatusCount,
   StorageDeliveryLog,
-} from "../../storage/delivery_log.ts";
-import { byId } from "../../storage/shared/claimed.ts";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
+} from "../../storage/contract/delivery_log.ts";
+import { byId } from "../../storage/sql/claimed.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";

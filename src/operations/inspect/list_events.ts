@@ -1,5 +1,5 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import type { StorageEventLog } from "../../storage/event_log.ts";
+import type { StorageEventLog } from "../../storage/contract/event_log.ts";
 import { dateOf } from "../../util/instant.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";

@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import type { TargetCounts, TargetRecord } from "../../storage/delivery_log.ts";
-import { ERASED_TEXT } from "../../storage/shared/erased.ts";
+import type { TargetCounts, TargetRecord } from "../../storage/contract/delivery_log.ts";
+import { ERASED_TEXT } from "../../storage/contract/erased.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { batchesOf, requireChoices, requireKeys, requireLimit, requireTarget } from "../shared/filters.ts";
 import { activeIn, type Pause } from "../pause.ts";

@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { releaseMismatchOf } from "../../declaration/release_mismatch.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
-import { ERASED_SUFFIX } from "../../storage/shared/erased.ts";
+import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import type { LiveRelay } from "../monitor/workers.ts";
 
 /**

@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { DeliveryRecord } from "../../storage/records.ts";
+import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** What to do about tasks that stay in their queue. */

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
-import { isErased } from "../../storage/shared/erased.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
+import { isErased } from "../../storage/contract/erased.ts";
 import { failedAttemptOf } from "./attempt_history.ts";
 import { type ShownDelivery, shownDelivery } from "./show.ts";
 import { explainWaiting } from "./waiting.ts";

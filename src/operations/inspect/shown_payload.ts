@@ -5,7 +5,7 @@ import { type AnyEventDefinition, publishedTopic } from "../../declaration/event
 import type { Json } from "../../declaration/json.ts";
 import { redact } from "../../declaration/redact.ts";
 import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
-import type { KeptMessage } from "../../storage/inbox.ts";
+import type { KeptMessage } from "../../storage/contract/inbox.ts";
 import { isError, isInstance } from "../../util/realm.ts";
 
 /** A payload with `[private]` at its event's private paths, or the reason it is withheld. */

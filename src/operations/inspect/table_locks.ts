@@ -1,4 +1,4 @@
-import type { TableLock } from "../../storage/waits.ts";
+import type { TableLock } from "../../storage/contract/waits.ts";
 
 /** What to do about a lock. */
 export const LOCK_HINT =

@@ -1,7 +1,7 @@
 /** Describes missed events in the same words for the log, `check` and the dashboard. */
 import type { Core } from "../../core.ts";
-import type { DeclarationRecord } from "../../storage/applications.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
+import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
 import { type CommandArgument, owedCommand } from "../../util/command_line.ts";
 import type { Instant } from "../../util/instant.ts";
 import { timeOfId } from "../../util/uuid.ts";

@@ -1,7 +1,7 @@
 /** Says what harm the backfill of a gap could do, going by the recorded deliveries and declarations. */
 import type { Registry } from "../../declaration/registry.ts";
-import { INTAKE_KEY } from "../../storage/intake.ts";
-import type { Recipient } from "../../storage/missed_events.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
+import type { Recipient } from "../../storage/contract/missed_events.ts";
 import { timeOfId } from "../../util/uuid.ts";
 import { DECLARE_EVERY_MS, type RouteVariant } from "../shared/declarations.ts";
 import type { DatedRoute, Doubt, Listing } from "./listings.ts";

@@ -8,9 +8,9 @@
  * Ids do not commit in order. So each search steps back a little, and every event is read again after an hour.
  */
 import type { Core } from "../../core.ts";
-import type { Declaration, DeclarationRecord } from "../../storage/applications.ts";
-import type { EventRange } from "../../storage/event_log.ts";
-import type { Recipient } from "../../storage/missed_events.ts";
+import type { Declaration, DeclarationRecord } from "../../storage/contract/applications.ts";
+import type { EventRange } from "../../storage/contract/event_log.ts";
+import type { Recipient } from "../../storage/contract/missed_events.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { realTimers } from "../../util/clock.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";

@@ -1,8 +1,8 @@
 import { dateOrNull, type InstantLike, instantOf } from "../../util/instant.ts";
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
-import type { BlockedKeys } from "../../storage/ordered.ts";
-import type { HealthRecord, ReceiverHealthRecord } from "../../storage/records.ts";
+import type { BlockedKeys } from "../../storage/contract/ordered.ts";
+import type { HealthRecord, ReceiverHealthRecord } from "../../storage/contract/records.ts";
 
 /** Delivery counts for one receiver. */
 export interface ReceiverHealth {

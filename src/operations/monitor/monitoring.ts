@@ -1,9 +1,9 @@
 // Read-only queries behind the readiness probe and the metrics endpoint.
 import type { Core } from "../../core.ts";
-import type { ConsumerHealthRecord, SeenConsumer } from "../../storage/inbox.ts";
-import type { BlockedKeys } from "../../storage/ordered.ts";
-import type { HealthRecord } from "../../storage/records.ts";
-import type { Migration } from "../../storage/storage.ts";
+import type { ConsumerHealthRecord, SeenConsumer } from "../../storage/contract/inbox.ts";
+import type { BlockedKeys } from "../../storage/contract/ordered.ts";
+import type { HealthRecord } from "../../storage/contract/records.ts";
+import type { Migration } from "../../storage/contract/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { blockedKeys } from "./health.ts";
 import { activePauses, type Pause } from "../pause.ts";

@@ -1,6 +1,6 @@
 import { type Core, needsOf } from "../../core.ts";
 import { logger } from "../../util/log.ts";
-import type { MissingRight } from "../../storage/operations.ts";
+import type { MissingRight } from "../../storage/contract/operations.ts";
 
 const log = logger(["relay"]);
 

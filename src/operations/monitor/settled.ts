@@ -2,7 +2,7 @@ import { realSleep } from "../../util/clock.ts";
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { requireEventId } from "../../util/uuid.ts";
-import type { DeliveryRecord } from "../../storage/records.ts";
+import type { DeliveryRecord } from "../../storage/contract/records.ts";
 
 /** The final status of a delivery. */
 export interface SettledDelivery {

@@ -1,14 +1,14 @@
 import type { Core, Outbox } from "../../core.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
 import type { Progress } from "../../util/progress.ts";
-import { byId } from "../../storage/shared/claimed.ts";
-import type { CancelFilter } from "../../storage/operations.ts";
-import type { StorageTransaction } from "../../storage/storage.ts";
+import { byId } from "../../storage/sql/claimed.ts";
+import type { CancelFilter } from "../../storage/contract/operations.ts";
+import type { StorageTransaction } from "../../storage/contract/storage.ts";
 import {
   batchesOf,
   requireDeliveryIds,
@@ -21,7 +21,7 @@ import {
 import { otherCopyHint } from "../../util/copies.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
-import { INTAKE_KEY } from "../../storage/intake.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";

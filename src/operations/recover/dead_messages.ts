@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
-import type { DeadMessageRecord, DeadReason } from "../../storage/inbox.ts";
+import type { DeadMessageRecord, DeadReason } from "../../storage/contract/inbox.ts";
 import { hasFingerprint } from "../shared/fingerprint.ts";
 import { Groups, type RowGroup } from "../shared/groups.ts";
 import { changeAll, filterOf, messagePages, type MessageSelection, SELECTION } from "./message_selection.ts";

@@ -1,5 +1,5 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
-import type { EndedRecord } from "../../storage/operations.ts";
+import type { EndedRecord } from "../../storage/contract/operations.ts";
 import type { Progress } from "../../util/progress.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { endedPages } from "../shared/ended.ts";

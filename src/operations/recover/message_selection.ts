@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
-import { DEAD_REASONS, type DeadReason, type MessageFilter } from "../../storage/inbox.ts";
+import { DEAD_REASONS, type DeadReason, type MessageFilter } from "../../storage/contract/inbox.ts";
 import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, pagesOf, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";

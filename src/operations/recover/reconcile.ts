@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
-import type { GapRecord } from "../../storage/inbox.ts";
+import type { GapRecord } from "../../storage/contract/inbox.ts";
 import { changeAll, filterOf, type MessageSelection, SELECTION } from "./message_selection.ts";
 
 /** Options of {@linkcode reconcileMessages}. */

@@ -1,6 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import { byId } from "../../storage/shared/claimed.ts";
-import { SETTLED } from "../../storage/states.ts";
+import { byId } from "../../storage/sql/claimed.ts";
+import { SETTLED } from "../../storage/contract/states.ts";
 import { instantOf } from "../../util/instant.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit, requireStatus } from "../shared/filters.ts";

@@ -1,6 +1,6 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
-import type { RetryableRecord } from "../../storage/operations.ts";
-import { byId } from "../../storage/shared/claimed.ts";
+import type { RetryableRecord } from "../../storage/contract/operations.ts";
+import { byId } from "../../storage/sql/claimed.ts";
 import { requireFlag } from "../../util/validation.ts";
 import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "../shared/filters.ts";

@@ -1,9 +1,9 @@
 // Explains which of the selected deliveries a command leaves unchanged. The counts are read before the change, so
 // they are approximate while relays run.
 import { coreOf, type Outbox } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { DeliveryMatch } from "../../storage/event_log.ts";
-import type { Status } from "../../storage/states.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { DeliveryMatch } from "../../storage/contract/event_log.ts";
+import type { Status } from "../../storage/contract/states.ts";
 import { batchesOf } from "../shared/filters.ts";
 
 /** Why something was skipped. `excluded` covers other filters, limits, locks and interrupts. */

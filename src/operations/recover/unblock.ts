@@ -1,5 +1,5 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { requireCanChange } from "../shared/filters.ts";

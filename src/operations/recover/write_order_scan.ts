@@ -6,7 +6,7 @@
 //
 // For example, take pages with the write times [1, 4], [5, 6] and [2, 3]. Reading [1, 4] yields 1 and holds 4. Reading
 // [2, 3] yields 2, 3 and 4, and [5, 6] comes last. Only pages that overlap in time are in memory at once.
-import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/event_log.ts";
+import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/contract/event_log.ts";
 import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
 import { timeOfId } from "../../util/uuid.ts";
 import { type HeaderPage, type ScanLimits, scanPages } from "../shared/event_scan.ts";

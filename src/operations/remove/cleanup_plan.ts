@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { CleanupStep } from "../../storage/cleanup.ts";
+import type { CleanupStep } from "../../storage/contract/cleanup.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** The steps that finish erasures. */

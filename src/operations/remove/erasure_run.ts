@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import type { Core } from "../../core.ts";
-import type { MessageReference, StorageErasure } from "../../storage/erasure.ts";
-import { ERASED_TEXT, type ErasureState } from "../../storage/shared/erased.ts";
+import type { MessageReference, StorageErasure } from "../../storage/contract/erasure.ts";
+import { ERASED_TEXT, type ErasureState } from "../../storage/contract/erased.ts";
 import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, batchesOf, pagesOf } from "../shared/filters.ts";
 import type { PreviewScope } from "../shared/preview.ts";

@@ -1,4 +1,4 @@
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { type Core, coreOf, DEFAULT_APP, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
@@ -7,9 +7,9 @@ import { type Duration, longDuration } from "../../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
 import { warnOnce } from "../../util/once.ts";
-import type { PruneBatch, PruneRequest } from "../../storage/operations.ts";
+import type { PruneBatch, PruneRequest } from "../../storage/contract/operations.ts";
 import { howToForget } from "../shared/declarations.ts";
-import { databaseError, hasSqlState } from "../../storage/shared/errors.ts";
+import { databaseError, hasSqlState } from "../../storage/connection/errors.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { CleanupPlan, ERASURE_STEPS, EXPIRY_STEPS } from "./cleanup_plan.ts";

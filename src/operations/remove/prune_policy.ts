@@ -5,8 +5,8 @@
 import { type Core, DEFAULT_APP } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import { MigrationsMissing } from "../../errors.ts";
-import type { DeclarationRecord, LastAnnouncement } from "../../storage/applications.ts";
-import { rejectionScope } from "../../storage/shared/errors.ts";
+import type { DeclarationRecord, LastAnnouncement } from "../../storage/contract/applications.ts";
+import { rejectionScope } from "../../storage/connection/errors.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import {

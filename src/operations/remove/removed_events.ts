@@ -1,4 +1,4 @@
-import type { StorageErasure } from "../../storage/erasure.ts";
+import type { StorageErasure } from "../../storage/contract/erasure.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { type CleanupPlan, firstRetainedId } from "./cleanup_plan.ts";

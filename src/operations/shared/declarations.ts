@@ -12,7 +12,7 @@ import {
   EVENT_KIND_PREFIX,
   type LastAnnouncement,
   LISTING,
-} from "../../storage/applications.ts";
+} from "../../storage/contract/applications.ts";
 import type { Instant } from "../../util/instant.ts";
 
 /** What a process declares about its application. */

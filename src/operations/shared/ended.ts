@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { EndedRecord, EndedStatus } from "../../storage/operations.ts";
+import type { EndedRecord, EndedStatus } from "../../storage/contract/operations.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "./filters.ts";
 import { hasFingerprint } from "./fingerprint.ts";
 

@@ -1,7 +1,7 @@
 // Searches stored events. They have no index by name, key or time, because every index slows `fire`, so a search reads
 // a range of the primary key. Ids begin with the firing time, so a time range is a range of ids. Bulk operations split
 // the range into windows, each with a bounded number of events.
-import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/event_log.ts";
+import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/contract/event_log.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { type InstantLike, instantOf } from "../../util/instant.ts";
 import { lowestIdAt, requireEventId } from "../../util/uuid.ts";

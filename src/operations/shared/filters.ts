@@ -2,8 +2,8 @@
 import type { Core } from "../../core.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { requireCallable, requireFlag, requireInteger, show } from "../../util/validation.ts";
-import { byId } from "../../storage/shared/claimed.ts";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
+import { byId } from "../../storage/sql/claimed.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { requireEventId } from "../../util/uuid.ts";
 
 /** Rows per batch. Each batch is one transaction. */

@@ -2,7 +2,7 @@
 // action to the rows that the dry run counted. It records them one by one: a count, a highest id or a time would not
 // identify them, because transactions commit out of order and old rows change status.
 import { coreOf, type Outbox } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
 import type { Instant } from "../../util/instant.ts";
 import { RowSet } from "./row_set.ts";
 

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { deflateSync, inflateSync } from "node:zlib";
-import { isDeliveryId } from "../../storage/shared/keys.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 
 /** Bounds the memory that decoding takes. Enough for over ten million rows. */
 const MAX_DECODED_BYTES = 64 * 1024 * 1024;

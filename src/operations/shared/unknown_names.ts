@@ -3,7 +3,7 @@
  * so that operators can clean up after a removed one, and a misspelt name would otherwise just select nothing.
  */
 import type { Core } from "../../core.ts";
-import type { StorageTransaction } from "../../storage/transaction.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { errorType, logger } from "../../util/log.ts";

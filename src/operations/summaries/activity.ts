@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { OutcomeCount } from "../../storage/samples.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { OutcomeCount } from "../../storage/contract/samples.ts";
 
 /** The periods that charts cover, each ending now. */
 export const CHART_PERIODS = {

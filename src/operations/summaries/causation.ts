@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { ChainEvent } from "../../storage/samples.ts";
+import type { ChainEvent } from "../../storage/contract/samples.ts";
 
 const MAX_EVENTS = 200;
 

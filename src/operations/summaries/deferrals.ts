@@ -3,9 +3,9 @@
  * shows them: a deferral uses no attempt, relays report no outage, and the receiver keeps starting deliveries.
  */
 import type { Core } from "../../core.ts";
-import type { PauseSnapshot } from "../../storage/pauses.ts";
-import { ERASED_TEXT } from "../../storage/shared/erased.ts";
-import type { DeferringDestination } from "../../storage/waits.ts";
+import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import { ERASED_TEXT } from "../../storage/contract/erased.ts";
+import type { DeferringDestination } from "../../storage/contract/waits.ts";
 import { compareStrings } from "../../util/compare.ts";
 import { indexByTarget } from "../../delivery/pauses/periods.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import { isSupported } from "../../storage/backend.ts";
-import type { DeliverySample, ErrorCount, ErrorCounts } from "../../storage/samples.ts";
+import { isSupported } from "../../storage/contract/backend.ts";
+import type { DeliverySample, ErrorCount, ErrorCounts } from "../../storage/contract/samples.ts";
 import { fingerprintOf } from "../shared/fingerprint.ts";
 import { compareStrings } from "../../util/compare.ts";
 import { ALL_ROWS } from "./samples.ts";

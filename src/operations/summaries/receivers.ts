@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { DeliverySample, QueueSample } from "../../storage/samples.ts";
+import type { DeliverySample, QueueSample } from "../../storage/contract/samples.ts";
 import { dateOf } from "../../util/instant.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";

@@ -10,9 +10,9 @@
 import { WorkFailed } from "../../errors.ts";
 import { sharedTimers } from "../../util/shared_timer.ts";
 import { completesWithin } from "../../util/timeout.ts";
-import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
+import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { ManagedTransaction } from "./connection/managed_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";

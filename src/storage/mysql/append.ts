@@ -3,10 +3,10 @@
  * usable after a statement fails. So this code must itself keep an event from committing without its deliveries.
  */
 import type { Instant } from "../../util/instant.ts";
-import type { NewDelivery, NewEvent } from "../records.ts";
-import { targetDigest } from "../shared/keys.ts";
+import type { NewDelivery, NewEvent } from "../contract/records.ts";
+import { targetDigest } from "../contract/keys.ts";
 import { nullable, text } from "../sql/columns.ts";
-import type { Appended } from "../storage.ts";
+import type { Appended } from "../contract/storage.ts";
 import { transactionEnded } from "./connection/joined_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { deleteKeys, takeDedupeKeys } from "./key_locks.ts";

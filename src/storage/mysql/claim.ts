@@ -2,11 +2,11 @@
  * Claims the deliveries of unordered receivers. Each function says how to find candidates, with reads that take no
  * locks. `claimRows` then locks them, checks them again and leases them.
  */
-import type { ClaimedDelivery } from "../records.ts";
-import { isDeliveryId, targetDigest } from "../shared/keys.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { isDeliveryId, targetDigest } from "../contract/keys.ts";
 import { type ColumnsOf, text } from "../sql/columns.ts";
-import type { ClaimOnlyRequest, ClaimRequest } from "../storage.ts";
-import type { ClaimTargetsRequest, TargetQuota } from "../targets.ts";
+import type { ClaimOnlyRequest, ClaimRequest } from "../contract/storage.ts";
+import type { ClaimTargetsRequest, TargetQuota } from "../contract/targets.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { type ClaimContext, claimRows, type LeaseCandidate } from "./lease.ts";
 import { oldestAcrossQueues, withoutIdle } from "./queue_scan.ts";

@@ -1,16 +1,22 @@
 import { WorkFailed } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
-import { type ClaimedMessage, type InboxClaim, type InboxMessage, LockConflict, type StorageInbox } from "../inbox.ts";
-import type { Fence } from "../settlement.ts";
-import { IDLE_LIMIT_MS } from "../shared/deadline.ts";
+import {
+  type ClaimedMessage,
+  type InboxClaim,
+  type InboxMessage,
+  LockConflict,
+  type StorageInbox,
+} from "../contract/inbox.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { IDLE_LIMIT_MS } from "../connection/deadline.ts";
 import { instant, integer, nullable, text } from "../sql/columns.ts";
 import { SqlInbox } from "../sql/inbox.ts";
 import { claimedMessageColumns, claimedMessageOf } from "../sql/message_columns.ts";
 import type { Runner } from "../sql/runner.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { DEADLOCK, errnoOf, translateOutage } from "./drivers/errors.ts";
-import { blameOf } from "../shared/errors.ts";
+import { blameOf } from "../connection/errors.ts";
 import { findIds, lockFirst } from "./statements/fragments/index_search.ts";
 import { hasNoLiveLease } from "./statements/fragments/leases.ts";
 import { idsOf, lockRows, updateRows, writeRows } from "./statements/fragments/rows.ts";

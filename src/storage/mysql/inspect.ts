@@ -1,6 +1,6 @@
 import { text } from "../sql/columns.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
-import type { Migration } from "../storage.ts";
+import type { Migration } from "../contract/storage.ts";
 import { existingObjects, objectsCreatedBy } from "./migrations/schema_objects.ts";
 import { isDenied } from "./privileges.ts";
 import type { MysqlSession } from "./session.ts";

@@ -14,7 +14,7 @@
  */
 import { Buffer } from "node:buffer";
 import { createHash, randomBytes } from "node:crypto";
-import type { NewEvent } from "../records.ts";
+import type { NewEvent } from "../contract/records.ts";
 import { text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";

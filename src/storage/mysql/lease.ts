@@ -7,18 +7,18 @@
  */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { ClaimedDelivery, EventRecord } from "../records.ts";
-import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent, remainingAfter } from "../shared/claimed.ts";
-import { isDeliveryId } from "../shared/keys.ts";
+import type { ClaimedDelivery, EventRecord } from "../contract/records.ts";
+import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent, remainingAfter } from "../sql/claimed.ts";
+import { isDeliveryId } from "../contract/keys.ts";
 import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "../sql/columns.ts";
-import type { TakeRequest } from "../storage.ts";
+import type { TakeRequest } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
 import { hasNoLiveLease, isHeldByClaim, isParked } from "./statements/fragments/leases.ts";
 import { idsOf, lockRows, updateRows } from "./statements/fragments/rows.ts";
-import { RENEWAL_HEAD_START_MS } from "../shared/deadline.ts";
+import { RENEWAL_HEAD_START_MS } from "../connection/deadline.ts";
 import { type CheckTakeovers, delayingTakeovers } from "./takeover.ts";
 
 /** A claim that loses this many races for its candidates returns the rows that it has. */

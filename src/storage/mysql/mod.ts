@@ -12,7 +12,7 @@
  * @module
  */
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
-import type { Storage } from "../storage.ts";
+import type { Storage } from "../contract/storage.ts";
 import { Connections } from "./connection/connections.ts";
 import { MysqlStorage } from "./storage.ts";
 import { mysqlTables } from "./identifiers.ts";

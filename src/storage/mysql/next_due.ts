@@ -1,8 +1,8 @@
 /** Tells a relay where in each queue its next claim should start, and how long it may sleep until then. */
 import type { Instant } from "../../util/instant.ts";
-import type { OrderedReceiver } from "../ordered.ts";
+import type { OrderedReceiver } from "../contract/ordered.ts";
 import { type ColumnsOf, flag, integer, text } from "../sql/columns.ts";
-import type { Position } from "../storage.ts";
+import type { Position } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { candidatesOf, distinctKeys, priorityKeyColumns, scanKeys } from "./key_scan.ts";
 import { isAtOrAfter, oldestOfEachQueue, type QueueCursor, withoutIdle } from "./queue_scan.ts";

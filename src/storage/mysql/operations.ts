@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import type { FailureRecord } from "../failures.ts";
+import type { FailureRecord } from "../contract/failures.ts";
 import type {
   Inspection,
   MissingRight,
@@ -8,15 +8,15 @@ import type {
   RelayNeeds,
   RetryableRecord,
   StorageOperations,
-} from "../operations.ts";
-import type { NewDelivery } from "../records.ts";
-import { ownClaims } from "../shared/claimed.ts";
+} from "../contract/operations.ts";
+import type { NewDelivery } from "../contract/records.ts";
+import { ownClaims } from "../sql/claimed.ts";
 import { flag, instant, json, nullable, text } from "../sql/columns.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { Runner } from "../sql/runner.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { missingObjects, storedColumns } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
@@ -32,7 +32,7 @@ import { clock, sql } from "./sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { OWN_DATABASE } from "./own_database.ts";
-import type { TableLock } from "../waits.ts";
+import type { TableLock } from "../contract/waits.ts";
 import { tableLocks } from "./table_locks.ts";
 
 /** Administrative queries and commands on MySQL. */

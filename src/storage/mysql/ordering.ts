@@ -11,13 +11,13 @@
  * those that the caller names, and those with recently due rows.
  */
 import type { Instant } from "../../util/instant.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import type { ClaimedDelivery } from "../records.ts";
-import { isFilled } from "../shared/claimed.ts";
-import { targetDigest } from "../shared/keys.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { isFilled } from "../sql/claimed.ts";
+import { targetDigest } from "../contract/keys.ts";
 import { nextOrderKeys, type ScannedKey } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { claimNamed, quotasAfter } from "./claim.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { distinctKeys, type FoundKey, headsOf, type KeyToCheck, priorityKeyColumns, scanKeys } from "./key_scan.ts";

@@ -1,7 +1,7 @@
 /** Reads the front of receivers' queues, without locks. A queue is a receiver's owed deliveries by due time and id. */
-import { byId } from "../shared/claimed.ts";
+import { byId } from "../sql/claimed.ts";
 import { type ColumnsOf, instant, integer, text } from "../sql/columns.ts";
-import type { Position } from "../storage.ts";
+import type { Position } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { type Select, select, selectUnion } from "./select.ts";
 import type { MysqlSession } from "./session.ts";

@@ -3,8 +3,8 @@
  * Until it commits, no settled delivery of those events can change its status, and none can be added.
  */
 import type { Instant } from "../../util/instant.ts";
-import type { NewDelivery, Reopened } from "../records.ts";
-import { targetDigest } from "../shared/keys.ts";
+import type { NewDelivery, Reopened } from "../contract/records.ts";
+import { targetDigest } from "../contract/keys.ts";
 import { instant, nullable, text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";

@@ -1,4 +1,4 @@
-import type { Queries } from "../sql/queries/all.ts";
+import type { Queries } from "../sql/backend_queries/all.ts";
 import type { ReadRoute, Runner } from "../sql/runner.ts";
 import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";

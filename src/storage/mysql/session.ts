@@ -1,5 +1,5 @@
 /** How MySQL's queries reach the database. */
-import type { Query } from "../sql/queries/query.ts";
+import type { Query } from "../sql/backend_queries/query.ts";
 import type { SqlText } from "./sql.ts";
 
 /** A result row. Every value is text; see `columns`. */

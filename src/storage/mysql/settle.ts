@@ -7,11 +7,11 @@
  */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import { isDeliveryId } from "../shared/keys.ts";
-import { columnsOf, isForgotten, latestClaims } from "../shared/settle.ts";
+import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import { isDeliveryId } from "../contract/keys.ts";
+import { columnsOf, isForgotten, latestClaims } from "../sql/settle.ts";
 import { type ColumnsOf, instant, integer, nullable, text } from "../sql/columns.ts";
-import type { Renewal } from "../storage.ts";
+import type { Renewal } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";

@@ -4,7 +4,7 @@
  */
 import { Buffer } from "node:buffer";
 import { isInstance } from "../../util/realm.ts";
-import type { Now } from "../sql/queries/query.ts";
+import type { Now } from "../sql/backend_queries/query.ts";
 import { Sql } from "../sql/template.ts";
 
 /** SQL text whose values are already escaped. */

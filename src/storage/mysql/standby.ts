@@ -1,6 +1,6 @@
 /** Asks MySQL whether commits wait for a semi-synchronous replica, or for its group; see `StandbyWatch`. */
 import { realSleep } from "../../util/clock.ts";
-import { NO_STANDBY, type StandbyState } from "../standby.ts";
+import { NO_STANDBY, type StandbyState } from "../contract/standby.ts";
 import { ACCESS_TO_TABLE_DENIED } from "./drivers/errors.ts";
 import type { MysqlSession } from "./session.ts";
 import { sql } from "./sql.ts";

@@ -1,13 +1,13 @@
 import { MigrationsMissing } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
-import { registerOrigin } from "../backend.ts";
-import { registerCleanupFinder } from "../cleanup.ts";
+import { registerOrigin } from "../contract/backend.ts";
+import { registerCleanupFinder } from "../contract/cleanup.ts";
 import { cleanupFinderOn } from "../sql/cleanup.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
-import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { registerPool } from "../shared/pool_identity.ts";
-import type { StorageStandby } from "../standby.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimedDelivery, NewDelivery, NewEvent } from "../contract/records.ts";
+import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
+import { registerPool } from "../connection/pool_identity.ts";
+import type { StorageStandby } from "../contract/standby.ts";
 import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
@@ -24,8 +24,8 @@ import type {
   StorageFailover,
   StorageTransaction,
   TakeRequest,
-} from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+} from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { acknowledge } from "./acknowledgement.ts";
 import { append, retract } from "./append.ts";
 import { claimDue, claimNamed, claimTargets } from "./claim.ts";

@@ -1,10 +1,10 @@
-import type { TableLock } from "../waits.ts";
+import type { TableLock } from "../contract/waits.ts";
 import { isReadOnly } from "./drivers/errors.ts";
 import { TABLE_NAMES } from "./identifiers.ts";
 import { ownTable } from "./own_database.ts";
 import type { MysqlSession } from "./session.ts";
 import { sql } from "./sql.ts";
-import { rejectionScope } from "../shared/errors.ts";
+import { rejectionScope } from "../connection/errors.ts";
 
 const LOCK_WAIT_TIMEOUT = 1205;
 

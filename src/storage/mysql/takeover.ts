@@ -1,7 +1,7 @@
 /** Makes a claim wait before it takes over a lapsed lease; see `TAKEOVER_DELAY_MS`. */
 import { realSleep } from "../../util/clock.ts";
-import { TAKEOVER_DELAY_MS } from "../shared/deadline.ts";
-import { silentClaimsOf } from "../shared/silent_claims.ts";
+import { TAKEOVER_DELAY_MS } from "../connection/deadline.ts";
+import { silentClaimsOf } from "../sql/silent_claims.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { MysqlTables } from "./identifiers.ts";
 

@@ -1,7 +1,7 @@
-import { QueryHandle } from "../shared/query_handle.ts";
-import type { Fence } from "../settlement.ts";
-import { OTHER_ORMS } from "../shared/orm_advice.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import { QueryHandle } from "../connection/query_handle.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { OTHER_ORMS } from "../connection/orm_advice.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { type DriverConnection, driverConnectionOf } from "./drivers/mysql2.ts";
 import { guardConnection, SCOPE } from "./connection/guarded_connection.ts";

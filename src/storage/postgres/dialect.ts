@@ -11,7 +11,7 @@ import {
   TARGET_SUFFIX_LENGTH,
 } from "../sql/dialect.ts";
 import { consumersOf, isOfReceiver } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/queries/query.ts";
+import type { List, Now } from "../sql/backend_queries/query.ts";
 import { raw, type Sql, sql, when } from "../sql/template.ts";
 import { receiversWith } from "./statements/fragments/deliveries.ts";
 import { isLockedByTransaction } from "./statements/fragments/leases.ts";

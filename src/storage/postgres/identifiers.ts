@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { splitAtPlaceholders } from "../shared/placeholders.ts";
+import { splitAtPlaceholders } from "../connection/placeholders.ts";
 
 /** Postgres silently truncates longer identifiers. */
 const MAX_NAME_BYTES = 63;

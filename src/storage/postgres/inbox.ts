@@ -8,11 +8,11 @@ import type {
   KeptMessage,
   Parking,
   StorageInbox,
-} from "../inbox.ts";
-import type { Fence } from "../settlement.ts";
+} from "../contract/inbox.ts";
+import type { Fence } from "../contract/settlement.ts";
 import { SqlInbox } from "../sql/inbox.ts";
 import { claimedMessageOf } from "../sql/message_columns.ts";
-import type { StorageTransaction } from "../storage.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Run, Statement } from "./drivers/client.ts";
 import { isSessionEnd } from "./drivers/errors.ts";
 import type { Connections } from "./connection/connections.ts";

@@ -1,13 +1,13 @@
 import type { Instant } from "../../util/instant.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
-import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../shared/migrations.ts";
+import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
 import { text } from "../sql/columns.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { Reader } from "../sql/reader.ts";
 import type { Runner } from "../sql/runner.ts";
 import { sql } from "../sql/template.ts";
-import type { Inspection } from "../operations.ts";
-import type { Migration } from "../storage.ts";
+import type { Inspection } from "../contract/operations.ts";
+import type { Migration } from "../contract/storage.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Connections } from "./connection/connections.ts";
 import { isConnectionLoss } from "./drivers/errors.ts";

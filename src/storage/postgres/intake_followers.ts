@@ -1,7 +1,7 @@
-import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../intake.ts";
-import type { ClaimOrderedRequest } from "../ordered.ts";
-import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claimed.ts";
+import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../contract/intake.ts";
+import type { ClaimOrderedRequest } from "../contract/ordered.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { remainingAfter } from "../sql/claimed.ts";
 import type { Run } from "./drivers/client.ts";
 import { claimedDeliveries } from "./statements/fragments/claimed.ts";
 import { queryPayloads } from "./statements/statement.ts";

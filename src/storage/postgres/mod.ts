@@ -14,7 +14,7 @@
 import { unquoted } from "../../util/environment.ts";
 import { logger } from "../../util/log.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
-import type { Storage } from "../storage.ts";
+import type { Storage } from "../contract/storage.ts";
 import type { BunSqlClient } from "./drivers/bun_sql.ts";
 import { rejectNeonHttp, type Source } from "./drivers/detect.ts";
 import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg.ts";
@@ -25,8 +25,8 @@ import { isConnectionString } from "./connection/connection_string.ts";
 import { type Driver, UrlSource } from "./connection/url_source.ts";
 import { Connections } from "./connection/connections.ts";
 import { MIN_CONNECTIONS } from "./connection/pool_sizes.ts";
-import { DEADLINE_MS } from "../shared/deadline.ts";
-import { MISSING_DRIZZLE_CLIENT } from "../shared/orm_advice.ts";
+import { DEADLINE_MS } from "../connection/deadline.ts";
+import { MISSING_DRIZZLE_CLIENT } from "../connection/orm_advice.ts";
 import { checkedSchema } from "./identifiers.ts";
 import { PostgresStorage } from "./storage.ts";
 

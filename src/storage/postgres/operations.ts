@@ -9,13 +9,13 @@ import type {
   RetryableRecord,
   StorageOperations,
   Workload,
-} from "../operations.ts";
-import type { NewDelivery } from "../records.ts";
-import { validIds } from "../shared/keys.ts";
+} from "../contract/operations.ts";
+import type { NewDelivery } from "../contract/records.ts";
+import { validIds } from "../contract/keys.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
-import type { StorageTransaction } from "../storage.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import { channelOf, quoted } from "./identifiers.ts";
@@ -29,12 +29,12 @@ import { laggingSequences } from "./sequences.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";
 import { runWrite, withSettings } from "./run_transaction.ts";
-import { ownClaims } from "../shared/claimed.ts";
+import { ownClaims } from "../sql/claimed.ts";
 import { prepared, query, runOn } from "./statements/statement.ts";
-import type { FailureRecord } from "../failures.ts";
-import type { TableLock } from "../waits.ts";
+import type { FailureRecord } from "../contract/failures.ts";
+import type { TableLock } from "../contract/waits.ts";
 import { tableLocks } from "./table_locks.ts";
-import { tablesCreatedBy } from "../shared/migrations.ts";
+import { tablesCreatedBy } from "../sql/migrations.ts";
 
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations extends SqlOperations implements StorageOperations {

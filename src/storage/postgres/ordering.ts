@@ -1,14 +1,14 @@
 /** Runs the statements of ordered receivers. `statements/claim_ordered.ts` explains how they keep each key in order. */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { HandedOver, HandOverRequest } from "../hand_over.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claimed.ts";
-import { isDeliveryId } from "../shared/keys.ts";
+import type { HandedOver, HandOverRequest } from "../contract/hand_over.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { remainingAfter } from "../sql/claimed.ts";
+import { isDeliveryId } from "../contract/keys.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import type { Run } from "./drivers/client.ts";
 import { type ClaimedAndReports, type ClaimOrReport, splitReports } from "./statements/fragments/reports.ts";
 import type { TurnReport } from "./statements/ordered_turns.ts";

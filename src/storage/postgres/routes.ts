@@ -3,7 +3,7 @@
  *
  * The relay pools are small and kept for short statements, so they stay free while receivers fill the work pool.
  */
-import type { Queries } from "../sql/queries/all.ts";
+import type { Queries } from "../sql/backend_queries/all.ts";
 import type { ReadRoute } from "../sql/runner.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
 

@@ -1,16 +1,16 @@
 /** Runs callbacks in new transactions on the work pool: the caller's work, and this library's own writes. */
 import { cancelTimer, type SharedTimer } from "../../util/shared_timer.ts";
-import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../shared/deadline.ts";
-import type { GuardState } from "../shared/guard.ts";
+import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../connection/deadline.ts";
+import type { GuardState } from "../connection/guard.ts";
 import { variants } from "../sql/statement.ts";
-import type { StorageTransaction } from "../storage.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import type { Statements } from "./statements/statements.ts";
 import { PostgresTransaction } from "./transaction.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
 import { TransactionSession } from "./connection/transaction_session.ts";
-import { databaseError } from "../shared/errors.ts";
+import { databaseError } from "../connection/errors.ts";
 import type { Run, Session, Statement } from "./drivers/client.ts";
 import { codeOf, isConnectionLoss } from "./drivers/errors.ts";
 import { idleLimit, statementLimit } from "./statements/fragments/session.ts";

@@ -1,5 +1,5 @@
 import type { Dialect } from "../sql/dialect.ts";
-import type { QueryName } from "../sql/queries/all.ts";
+import type { QueryName } from "../sql/backend_queries/all.ts";
 import {
   type QueryRunner,
   type ReadRoute,
@@ -8,7 +8,7 @@ import {
   statementsToRun,
   type Steps,
 } from "../sql/runner.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
 import { postgresDialect } from "./dialect.ts";

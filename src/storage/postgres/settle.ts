@@ -1,8 +1,8 @@
 /** Chooses the statements that record outcomes, and retries them; the SQL is in `statements/settle.ts`. */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { Answer, FencedSettlement } from "../settlement.ts";
-import { delayStartOf, isForgotten, oncePerRow } from "../shared/settle.ts";
+import type { Answer, FencedSettlement } from "../contract/settlement.ts";
+import { delayStartOf, isForgotten, oncePerRow } from "../sql/settle.ts";
 import type { Run } from "./drivers/client.ts";
 import { storable } from "./connection/encoding.ts";
 import { mayBeRowError } from "./drivers/errors.ts";

@@ -1,16 +1,16 @@
 import { MigrationsMissing } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
-import { registerOrigin } from "../backend.ts";
-import { registerCleanupFinder } from "../cleanup.ts";
+import { registerOrigin } from "../contract/backend.ts";
+import { registerCleanupFinder } from "../contract/cleanup.ts";
 import { cleanupFinderOn } from "../sql/cleanup.ts";
-import { registerShortcut } from "../hand_over.ts";
-import type { AcceptedEvent } from "../intake.ts";
-import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
-import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { registerPool } from "../shared/pool_identity.ts";
-import { latestClaims } from "../shared/settle.ts";
+import { registerShortcut } from "../contract/hand_over.ts";
+import type { AcceptedEvent } from "../contract/intake.ts";
+import type { ClaimedDelivery, NewDelivery, NewEvent } from "../contract/records.ts";
+import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
+import { registerPool } from "../connection/pool_identity.ts";
+import { latestClaims } from "../sql/settle.ts";
 import { SqlStorage } from "../sql/storage.ts";
-import type { StorageStandby } from "../standby.ts";
+import type { StorageStandby } from "../contract/standby.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
@@ -26,10 +26,10 @@ import type {
   StorageFailover,
   StorageTransaction,
   TakeRequest,
-} from "../storage.ts";
-import { databaseError } from "../shared/errors.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+} from "../contract/storage.ts";
+import { databaseError } from "../connection/errors.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { acknowledge } from "./acknowledgement/open.ts";
 import { AcknowledgementPlans } from "./acknowledgement/plans.ts";
 import type { AcknowledgementHost } from "./acknowledgement/strategy.ts";

@@ -1,10 +1,10 @@
-import { MIGRATION_TABLES, tablesCreatedBy } from "../shared/migrations.ts";
+import { MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
 import { flag, nullable, text } from "../sql/columns.ts";
 import { Reader } from "../sql/reader.ts";
 import type { Runner } from "../sql/runner.ts";
 import { sql } from "../sql/template.ts";
-import type { Migration } from "../storage.ts";
-import type { TableLock } from "../waits.ts";
+import type { Migration } from "../contract/storage.ts";
+import type { TableLock } from "../contract/waits.ts";
 
 /**
  * Lists the locks that block writes, from the catalogue. A lock that is only requested counts too, because later

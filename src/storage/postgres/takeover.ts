@@ -1,10 +1,10 @@
 /** Completes a claim that has met lapsed leases. `statements/takeover.ts` explains the two steps. */
 import { realSleep } from "../../util/clock.ts";
-import { TAKEOVER_DELAY_MS } from "../shared/deadline.ts";
+import { TAKEOVER_DELAY_MS } from "../connection/deadline.ts";
 import type { Run } from "./drivers/client.ts";
 import { query } from "./statements/statement.ts";
 import type { Reservation, TakeoverStatement } from "./statements/takeover.ts";
-import { silentClaimsOf } from "../shared/silent_claims.ts";
+import { silentClaimsOf } from "../sql/silent_claims.ts";
 
 interface Claimed extends Omit<Reservation, "leaseMs"> {
   readonly lapses: number;

@@ -1,6 +1,6 @@
-import { guard, type GuardState, scopeOf } from "../shared/guard.ts";
-import type { Fence } from "../settlement.ts";
-import type { StorageTransaction } from "../storage.ts";
+import { guard, type GuardState, scopeOf } from "../connection/guard.ts";
+import type { Fence } from "../contract/settlement.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
 import { refuseForeignHelpers } from "./drivers/postgresjs/foreign_helpers.ts";
 import { isPostgresJsTransaction } from "./drivers/postgresjs/adapter.ts";

@@ -1,5 +1,5 @@
-import type { StorageApplications } from "../applications.ts";
-import { rejectionScope } from "../shared/errors.ts";
+import type { StorageApplications } from "../contract/applications.ts";
+import { rejectionScope } from "../connection/errors.ts";
 import { instant, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";

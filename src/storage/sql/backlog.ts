@@ -1,5 +1,5 @@
-import type { StorageBacklog } from "../backlog.ts";
-import { isDeliveryId } from "../shared/keys.ts";
+import type { StorageBacklog } from "../contract/backlog.ts";
+import { isDeliveryId } from "../contract/keys.ts";
 import { integer, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";

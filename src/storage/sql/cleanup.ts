@@ -1,7 +1,7 @@
 /** Finds the cleanup steps that may have work, in one statement whose cost does not grow with the stored rows. */
 import { DatabaseUnreachable } from "../../errors.ts";
-import type { CleanupStep, FindCleanup } from "../cleanup.ts";
-import { rejectionScope } from "../shared/errors.ts";
+import type { CleanupStep, FindCleanup } from "../contract/cleanup.ts";
+import { rejectionScope } from "../connection/errors.ts";
 import type { Runner } from "./runner.ts";
 
 /** How many rows a probe examines. If it finds that many, the step must run to examine the rest. */

@@ -1,6 +1,6 @@
 /** Result columns: what to select, and how to decode it. An expression given as a string is trusted SQL. */
 import type { Instant } from "../../util/instant.ts";
-import type { EventRecord } from "../records.ts";
+import type { EventRecord } from "../contract/records.ts";
 import { raw, type Sql, sql } from "./template.ts";
 
 /** A selected expression. Backends send it as text. */

@@ -7,8 +7,8 @@ import type {
   ListedDelivery,
   ListedStatus,
   StatusCount,
-} from "../delivery_log.ts";
-import { byId } from "../shared/claimed.ts";
+} from "../contract/delivery_log.ts";
+import { byId } from "./claimed.ts";
 import { countIf, epochMs, flag, instant, integer, mapped, nullable, text } from "./columns.ts";
 import {
   isMatch,

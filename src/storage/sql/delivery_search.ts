@@ -1,10 +1,10 @@
 /** Turns a `DeliverySearch` into SQL. All of it is for `Dialect`'s row sources, which call their rows `delivery`. */
-import type { DeliverySearch, ListedStatus } from "../delivery_log.ts";
-import { idCursor, validIds } from "../shared/keys.ts";
-import { OWED } from "../states.ts";
+import type { DeliverySearch, ListedStatus } from "../contract/delivery_log.ts";
+import { idCursor, validIds } from "../contract/keys.ts";
+import { OWED } from "../contract/states.ts";
 import type { Dialect, Phase, SearchPath } from "./dialect.ts";
 import { eventColumnOf, isOfTarget, matchingDeliveries } from "./fragments.ts";
-import type { Now } from "./queries/query.ts";
+import type { Now } from "./backend_queries/query.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
 /** What a delivery's listed status depends on, besides its row. */

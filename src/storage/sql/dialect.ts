@@ -2,9 +2,9 @@
  * What differs between the backends in the reads that `Reader` runs: how an expression is spelled, and how rows are
  * reached through an index. Each backend's `dialect.ts` implements this.
  */
-import type { EventRange } from "../event_log.ts";
-import type { EndedStatus, FailedRecord } from "../operations.ts";
-import type { List, Now, Optional } from "./queries/query.ts";
+import type { EventRange } from "../contract/event_log.ts";
+import type { EndedStatus, FailedRecord } from "../contract/operations.ts";
+import type { List, Now, Optional } from "./backend_queries/query.ts";
 import type { Scalar, Sql } from "./template.ts";
 
 /** The groups in which deliveries that have not succeeded are indexed. `owed` covers every unfinished status. */

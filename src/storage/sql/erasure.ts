@@ -1,8 +1,8 @@
-import type { MessageReference, StorageErasure } from "../erasure.ts";
-import { ERASURE_MARKS } from "../shared/erased.ts";
+import type { MessageReference, StorageErasure } from "../contract/erasure.ts";
+import { ERASURE_MARKS } from "../contract/erased.ts";
 import { text } from "./columns.ts";
 import { ALL_EVENTS } from "./event_log.ts";
-import type { OrderPosition } from "./queries/erasure.ts";
+import type { OrderPosition } from "./backend_queries/erasure.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";

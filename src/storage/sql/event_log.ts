@@ -1,5 +1,5 @@
-import type { EventHeader, EventRange, StorageEventLog } from "../event_log.ts";
-import type { Status } from "../states.ts";
+import type { EventHeader, EventRange, StorageEventLog } from "../contract/event_log.ts";
+import type { Status } from "../contract/states.ts";
 import { flag, instant, integer, mapped, nullable, text } from "./columns.ts";
 import { matchingDeliveries, statusOf } from "./fragments.ts";
 import { Reader } from "./reader.ts";

@@ -1,5 +1,5 @@
 /** Searches a database for data that does not belong to one application. */
-import type { ForeignData, OwnNames } from "../foreign_data.ts";
+import type { ForeignData, OwnNames } from "../contract/foreign_data.ts";
 import { text } from "./columns.ts";
 import type { Dialect, Table } from "./dialect.ts";
 import { Reader } from "./reader.ts";

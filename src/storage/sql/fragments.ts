@@ -1,8 +1,8 @@
 /** SQL that several reads share. An argument called `delivery` or `row` is the alias of a row. */
-import type { DeliveryMatch } from "../event_log.ts";
-import { validIds } from "../shared/keys.ts";
+import type { DeliveryMatch } from "../contract/event_log.ts";
+import { validIds } from "../contract/keys.ts";
 import type { Dialect } from "./dialect.ts";
-import type { Now, Optional } from "./queries/query.ts";
+import type { Now, Optional } from "./backend_queries/query.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
 /** When a delivery became due: when it became owed, or at its due time if that is later. */

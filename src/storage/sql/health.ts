@@ -1,5 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
-import type { HealthRecord } from "../records.ts";
+import type { HealthRecord } from "../contract/records.ts";
 import { instant, integer, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { dueSince, isScheduled } from "./fragments.ts";

@@ -1,4 +1,4 @@
-import type { StorageHeartbeats } from "../heartbeats.ts";
+import type { StorageHeartbeats } from "../contract/heartbeats.ts";
 import { instant, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";

@@ -14,17 +14,17 @@ import type {
   Parking,
   SeenConsumer,
   StorageInbox,
-} from "../inbox.ts";
-import type { Fence } from "../settlement.ts";
-import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
-import { columnsOfMessage } from "../shared/settle.ts";
-import type { StorageTransaction } from "../transaction.ts";
+} from "../contract/inbox.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { idCursor, isDeliveryId, validIds } from "../contract/keys.ts";
+import { columnsOfMessage } from "./settle.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import { instant, integer, json, mapped, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { hasNoLiveLease } from "./fragments.ts";
 import { messageColumns } from "./message_columns.ts";
 import { copyMethods } from "./own_methods.ts";
-import type { RetryTime, TopicVersions } from "./queries/inbox.ts";
+import type { RetryTime, TopicVersions } from "./backend_queries/inbox.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";

@@ -9,7 +9,7 @@ import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import type { List } from "./queries/query.ts";
+import type { List } from "./backend_queries/query.ts";
 import type { Reader } from "./reader.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 

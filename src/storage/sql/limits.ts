@@ -1,4 +1,4 @@
-import type { StorageLimits } from "../limits.ts";
+import type { StorageLimits } from "../contract/limits.ts";
 import type { Runner } from "./runner.ts";
 
 const WHAT = "apply limits";

@@ -1,7 +1,7 @@
 /** The result columns of inbox messages that all backends read alike. Each function takes the alias of a row. */
 import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
-import type { ClaimedMessage, InboxMessage } from "../inbox.ts";
+import type { ClaimedMessage, InboxMessage } from "../contract/inbox.ts";
 import { type ColumnsOf, instant, integer, json, largeText, mapped, nullable, text } from "./columns.ts";
 import type { Sql } from "./template.ts";
 

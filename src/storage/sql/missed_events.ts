@@ -1,5 +1,5 @@
-import type { EventRange } from "../event_log.ts";
-import type { ExpectedEvents, StorageMissedEvents } from "../missed_events.ts";
+import type { EventRange } from "../contract/event_log.ts";
+import type { ExpectedEvents, StorageMissedEvents } from "../contract/missed_events.ts";
 import { flag, integer, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";

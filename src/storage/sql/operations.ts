@@ -1,9 +1,9 @@
 import type { Instant } from "../../util/instant.ts";
-import type { BackendDeliveryLog } from "../delivery_log.ts";
-import type { StorageErasure } from "../erasure.ts";
-import type { StorageEventLog } from "../event_log.ts";
-import type { MessageHistoryRecord } from "../failures.ts";
-import type { ForeignData, OwnNames } from "../foreign_data.ts";
+import type { BackendDeliveryLog } from "../contract/delivery_log.ts";
+import type { StorageErasure } from "../contract/erasure.ts";
+import type { StorageEventLog } from "../contract/event_log.ts";
+import type { MessageHistoryRecord } from "../contract/failures.ts";
+import type { ForeignData, OwnNames } from "../contract/foreign_data.ts";
 import type {
   CancelFilter,
   EndedFilter,
@@ -19,11 +19,11 @@ import type {
   RetryableRecord,
   RetryFilter,
   StorageOperations,
-} from "../operations.ts";
-import type { BlockedKeys } from "../ordered.ts";
-import type { EventRecord, NewDelivery } from "../records.ts";
-import { idCursor, isDeliveryId, validIds } from "../shared/keys.ts";
-import type { Reopened, Reopening, StorageTransaction } from "../storage.ts";
+} from "../contract/operations.ts";
+import type { BlockedKeys } from "../contract/ordered.ts";
+import type { EventRecord, NewDelivery } from "../contract/records.ts";
+import { idCursor, isDeliveryId, validIds } from "../contract/keys.ts";
+import type { Reopened, Reopening, StorageTransaction } from "../contract/storage.ts";
 import { type ColumnsOf, instant, integer, json, nullable, text } from "./columns.ts";
 import { deliveryLogOn } from "./delivery_log.ts";
 import type { Dialect, Page, QueuePosition } from "./dialect.ts";

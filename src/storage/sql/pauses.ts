@@ -1,7 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
-import type { PauseRecord, PauseSnapshot, StoragePauses } from "../pauses.ts";
-import { rejectionScope } from "../shared/errors.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import type { PauseRecord, PauseSnapshot, StoragePauses } from "../contract/pauses.ts";
+import { rejectionScope } from "../connection/errors.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import { epochMs, integer, json, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";

@@ -5,9 +5,9 @@
  * and deletes at most `maxRows` rows, so that its transaction stays short. An event with 3 deliveries counts as 4 rows.
  * An event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
  */
-import type { PruneArm, PruneCandidate, PruneRequest } from "../operations.ts";
-import type { PruneSettings } from "./queries/operations.ts";
-import type { Now } from "./queries/query.ts";
+import type { PruneArm, PruneCandidate, PruneRequest } from "../contract/operations.ts";
+import type { PruneSettings } from "./backend_queries/operations.ts";
+import type { Now } from "./backend_queries/query.ts";
 
 /**
  * A sentinel retention that marks a partly pruned event. An event larger than a batch loses its deliveries first,

@@ -1,6 +1,6 @@
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Dialect } from "./dialect.ts";
-import type { Now } from "./queries/query.ts";
+import type { Now } from "./backend_queries/query.ts";
 import type { Read, ReadRoute, ReadSession, Runner } from "./runner.ts";
 import type { Sql } from "./template.ts";
 

@@ -1,9 +1,9 @@
 /** What the code in this folder needs from a backend. It never asks which backend it has. */
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { ColumnsOf } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import type { Queries, QueryName } from "./queries/all.ts";
-import type { Now } from "./queries/query.ts";
+import type { Queries, QueryName } from "./backend_queries/all.ts";
+import type { Now } from "./backend_queries/query.ts";
 import type { Sql } from "./template.ts";
 
 /** Runs queries for one operation. */

@@ -1,5 +1,5 @@
 import { isEventId } from "../../util/uuid.ts";
-import type { DeliverySample, ErrorCount, ErrorCounts, MessageSample, StorageSamples } from "../samples.ts";
+import type { DeliverySample, ErrorCount, ErrorCounts, MessageSample, StorageSamples } from "../contract/samples.ts";
 import { type ColumnsOf, epochMs, integer, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { statusOf } from "./fragments.ts";

@@ -1,18 +1,18 @@
 import type { Instant } from "../../util/instant.ts";
-import type { StorageApplications } from "../applications.ts";
-import type { StorageMissedEvents } from "../missed_events.ts";
-import type { StorageBacklog } from "../backlog.ts";
-import type { StorageDestinations } from "../destinations.ts";
-import type { StorageHeartbeats } from "../heartbeats.ts";
-import type { StorageInbox } from "../inbox.ts";
-import type { StorageLimits } from "../limits.ts";
-import type { StorageOperations } from "../operations.ts";
-import type { StoragePauses } from "../pauses.ts";
-import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery } from "../records.ts";
-import type { StorageSamples } from "../samples.ts";
-import type { Fence } from "../settlement.ts";
-import { byClaimOrder, byId } from "../shared/claimed.ts";
-import { isDeliveryId, validIds } from "../shared/keys.ts";
+import type { StorageApplications } from "../contract/applications.ts";
+import type { StorageMissedEvents } from "../contract/missed_events.ts";
+import type { StorageBacklog } from "../contract/backlog.ts";
+import type { StorageDestinations } from "../contract/destinations.ts";
+import type { StorageHeartbeats } from "../contract/heartbeats.ts";
+import type { StorageInbox } from "../contract/inbox.ts";
+import type { StorageLimits } from "../contract/limits.ts";
+import type { StorageOperations } from "../contract/operations.ts";
+import type { StoragePauses } from "../contract/pauses.ts";
+import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery } from "../contract/records.ts";
+import type { StorageSamples } from "../contract/samples.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { byClaimOrder, byId } from "./claimed.ts";
+import { isDeliveryId, validIds } from "../contract/keys.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
@@ -26,8 +26,8 @@ import type {
   Reopening,
   Storage,
   StorageTransaction,
-} from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest, StorageTargets } from "../targets.ts";
+} from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest, StorageTargets } from "../contract/targets.ts";
 import { applicationsOn } from "./applications.ts";
 import { backlogOn } from "./backlog.ts";
 import { destinationsOn } from "./destinations.ts";
@@ -44,7 +44,7 @@ import type { Runner } from "./runner.ts";
 import { samplesOn } from "./samples.ts";
 import { targetsOn } from "./targets.ts";
 import { type Sql, sql } from "./template.ts";
-import type { StorageWaits } from "../waits.ts";
+import type { StorageWaits } from "../contract/waits.ts";
 import { waitsOn } from "./waits.ts";
 import { missedEventsOn } from "./missed_events.ts";
 

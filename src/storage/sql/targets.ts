@@ -1,5 +1,5 @@
-import { targetDigest } from "../shared/keys.ts";
-import type { ClaimTargetsRequest, StorageTargets } from "../targets.ts";
+import { targetDigest } from "../contract/keys.ts";
+import type { ClaimTargetsRequest, StorageTargets } from "../contract/targets.ts";
 import { countIf, instant } from "./columns.ts";
 import { hasNoLiveLease, isScheduled } from "./fragments.ts";
 import { Reader } from "./reader.ts";

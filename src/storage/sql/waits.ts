@@ -1,7 +1,7 @@
-import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../waits.ts";
+import { EXAMINED_ROWS, NO_HANDLER, type StorageWaits } from "../contract/waits.ts";
 import { epochMs, instant, integer, nullable, text } from "./columns.ts";
 import { dueSince, eventColumnOf } from "./fragments.ts";
-import type { Now } from "./queries/query.ts";
+import type { Now } from "./backend_queries/query.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";

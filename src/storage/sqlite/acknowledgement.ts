@@ -7,10 +7,10 @@
  * lock.
  */
 import { WorkFailed } from "../../errors.ts";
-import type { Answer, Fence, FencedSettlement, Settlement } from "../settlement.ts";
-import { delayStartOf, isForgotten, needsFreshTimestamp } from "../shared/settle.ts";
-import { mayBeOutage } from "../shared/errors.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../storage.ts";
+import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
+import { mayBeOutage } from "../connection/errors.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
 import type { Database, OwnTransaction } from "./connection/database.ts";
 import type { Statement } from "./drivers/client.ts";
 import { isConstraint, isExpired } from "./drivers/errors.ts";

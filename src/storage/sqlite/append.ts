@@ -5,9 +5,9 @@
  * fire.
  */
 import type { Instant } from "../../util/instant.ts";
-import { JSON_DELIVERIES, oneEvent } from "../shared/one_event.ts";
-import type { NewDelivery, NewEvent } from "../records.ts";
-import type { Appended } from "../storage.ts";
+import { JSON_DELIVERIES, oneEvent } from "../sql/one_event.ts";
+import type { NewDelivery, NewEvent } from "../contract/records.ts";
+import type { Appended } from "../contract/storage.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import { isBusy, messageOf } from "./drivers/errors.ts";
 import { deliveryArguments } from "./statements/append_one.ts";

@@ -1,6 +1,6 @@
 import { rejectUnknownOptions } from "../../util/validation.ts";
-import type { Storage } from "../storage.ts";
-import { registerSyncWriter } from "../sync_writer.ts";
+import type { Storage } from "../contract/storage.ts";
+import { registerSyncWriter } from "../contract/sync_writer.ts";
 import { appendSync } from "./append.ts";
 import { Database } from "./connection/database.ts";
 import { BuiltinSqlite, factoryRequired } from "./drivers/builtin.ts";

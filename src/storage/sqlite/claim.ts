@@ -1,9 +1,9 @@
 /** Claims for unordered receivers. Each chooses a search and a lease from `statements/claim.ts`. */
-import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claimed.ts";
-import { isDeliveryId } from "../shared/keys.ts";
-import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../storage.ts";
-import type { ClaimTargetsRequest, TargetQuota } from "../targets.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { remainingAfter } from "../sql/claimed.ts";
+import { isDeliveryId } from "../contract/keys.ts";
+import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../contract/storage.ts";
+import type { ClaimTargetsRequest, TargetQuota } from "../contract/targets.ts";
 import { claimInRounds, type Leasing } from "./claim_rounds.ts";
 import type { Database } from "./connection/database.ts";
 import type { Lease, LeaseArguments } from "./statements/claim.ts";

@@ -11,7 +11,7 @@ import {
   TARGET_SUFFIX_LENGTH,
 } from "../sql/dialect.ts";
 import { consumersOf } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/queries/query.ts";
+import type { List, Now } from "../sql/backend_queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
 import { HAS_ENDED } from "./statements/fragments/deliveries.ts";

@@ -1,13 +1,13 @@
 import { WorkFailed } from "../../errors.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { ClaimedMessage, InboxClaim, InboxMessage, StorageInbox } from "../inbox.ts";
-import { byId } from "../shared/claimed.ts";
-import type { Fence } from "../settlement.ts";
+import type { ClaimedMessage, InboxClaim, InboxMessage, StorageInbox } from "../contract/inbox.ts";
+import { byId } from "../sql/claimed.ts";
+import type { Fence } from "../contract/settlement.ts";
 import { SqlInbox } from "../sql/inbox.ts";
 import { claimedMessageOf } from "../sql/message_columns.ts";
-import { mayBeOutage } from "../shared/errors.ts";
+import { mayBeOutage } from "../connection/errors.ts";
 import { failureCauseOf } from "../../util/failure_policy.ts";
-import type { StorageTransaction } from "../storage.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Database } from "./connection/database.ts";
 import { isExpired, isReplyTooLarge } from "./drivers/errors.ts";
 import type { SqliteRunner } from "./runner.ts";

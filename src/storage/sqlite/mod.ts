@@ -18,7 +18,7 @@
  * @module
  */
 import { rejectUnknownOptions } from "../../util/validation.ts";
-import type { Storage } from "../storage.ts";
+import type { Storage } from "../contract/storage.ts";
 import { clientOf, type LibsqlClient, type LibsqlTransaction } from "./drivers/libsql.ts";
 import { LocalLibsql } from "./drivers/libsql_local.ts";
 import { RemoteLibsql } from "./drivers/libsql_remote.ts";

@@ -7,19 +7,19 @@ import type {
   RelayNeeds,
   RetryableRecord,
   StorageOperations,
-} from "../operations.ts";
-import type { NewDelivery } from "../records.ts";
-import { idCursor } from "../shared/keys.ts";
-import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../shared/migrations.ts";
+} from "../contract/operations.ts";
+import type { NewDelivery } from "../contract/records.ts";
+import { idCursor } from "../contract/keys.ts";
+import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
-import type { StorageTransaction } from "../storage.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row } from "./drivers/client.ts";
 import type { SqliteRunner } from "./runner.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
-import type { FailureRecord } from "../failures.ts";
+import type { FailureRecord } from "../contract/failures.ts";
 
 /** Keeps the histories of a large fan-out within a server's response limit. */
 const HISTORIES_PER_PAGE = 20;

@@ -1,12 +1,12 @@
 /** Claims for ordered receivers. `statements/claim_ordered.ts` explains which rows they may take. */
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
-import type { ClaimedDelivery } from "../records.ts";
-import { remainingAfter } from "../shared/claimed.ts";
-import { isDeliveryId } from "../shared/keys.ts";
-import type { Now } from "../sql/queries/query.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimedDelivery } from "../contract/records.ts";
+import { remainingAfter } from "../sql/claimed.ts";
+import { isDeliveryId } from "../contract/keys.ts";
+import type { Now } from "../sql/backend_queries/query.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { quotasAfter, withinBytes } from "./claim.ts";
 import { claimInRounds, type Found, type Leasing } from "./claim_rounds.ts";
 import type { Database } from "./connection/database.ts";

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Dialect } from "../sql/dialect.ts";
-import type { QueryName } from "../sql/queries/all.ts";
+import type { QueryName } from "../sql/backend_queries/all.ts";
 import {
   type QueryRunner,
   type ReadRoute,
@@ -9,7 +9,7 @@ import {
   statementsToRun,
   type Steps,
 } from "../sql/runner.ts";
-import type { StorageTransaction } from "../transaction.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Database } from "./connection/database.ts";
 import { sqliteDialect } from "./dialect.ts";
 import type { Row, Statement } from "./drivers/client.ts";

@@ -1,6 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
-import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { byClaim, claimKey, isForgotten } from "../shared/settle.ts";
+import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
+import { byClaim, claimKey, isForgotten } from "../sql/settle.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import type { Database } from "./connection/database.ts";
 import { CLAIMS, outcomeOf } from "./statements/settle.ts";

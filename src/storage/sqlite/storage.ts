@@ -1,12 +1,12 @@
 import type { Instant } from "../../util/instant.ts";
-import { registerOrigin } from "../backend.ts";
-import { registerCleanupFinder } from "../cleanup.ts";
+import { registerOrigin } from "../contract/backend.ts";
+import { registerCleanupFinder } from "../contract/cleanup.ts";
 import { cleanupFinderOn } from "../sql/cleanup.ts";
-import { QueryHandle } from "../shared/query_handle.ts";
-import { NoAnswer } from "../shared/deadline.ts";
-import type { ClaimedDelivery, NewDelivery, NewEvent } from "../records.ts";
-import type { Answer, Fence, FencedSettlement } from "../settlement.ts";
-import { claimKey, latestClaims } from "../shared/settle.ts";
+import { QueryHandle } from "../connection/query_handle.ts";
+import { NoAnswer } from "../connection/deadline.ts";
+import type { ClaimedDelivery, NewDelivery, NewEvent } from "../contract/records.ts";
+import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
+import { claimKey, latestClaims } from "../sql/settle.ts";
 import { SqlStorage } from "../sql/storage.ts";
 import type {
   Acknowledgement,
@@ -22,15 +22,15 @@ import type {
   Storage,
   StorageTransaction,
   TakeRequest,
-} from "../storage.ts";
-import type { ClaimedTargets, ClaimTargetsRequest } from "../targets.ts";
+} from "../contract/storage.ts";
+import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { openAcknowledgement, openAcknowledgementWithin } from "./acknowledgement.ts";
 import { append, deletesOf } from "./append.ts";
 import { claimDue, claimNamed, claimTargets, takeOver } from "./claim.ts";
 import { watchChanges } from "./connection/listen.ts";
 import type { Database } from "./connection/database.ts";
 import { SqliteInbox } from "./inbox.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../ordered.ts";
+import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, nextDueInOrder } from "./ordering.ts";
 import { scriptOf } from "./migrations/migrator.ts";
 import { SqliteOperations } from "./operations.ts";

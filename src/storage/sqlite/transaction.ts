@@ -1,7 +1,7 @@
 import { failureCauseOf } from "../../util/failure_policy.ts";
-import { type ForeignSavepoints, guard, type GuardState } from "../shared/guard.ts";
-import type { Fence } from "../settlement.ts";
-import type { StorageTransaction } from "../storage.ts";
+import { type ForeignSavepoints, guard, type GuardState } from "../connection/guard.ts";
+import type { Fence } from "../contract/settlement.ts";
+import type { StorageTransaction } from "../contract/storage.ts";
 import { failureOf } from "./drivers/errors.ts";
 import type { OpenTransaction, Row, Statement } from "./drivers/client.ts";
 

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Client } from "pg";
 import { adaptClient } from "../../../src/storage/postgres/drivers/detect.ts";
 import { closingIdleConnections } from "../../../src/storage/postgres/drivers/idle_connections.ts";
-import { TRIM_INTERVAL_MS } from "../../../src/storage/shared/pool_trimmer.ts";
+import { TRIM_INTERVAL_MS } from "../../../src/storage/connection/pool_trimmer.ts";
 import { range } from "../../suite/storage/samples.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { postgresUrls } from "../../support/databases.ts";

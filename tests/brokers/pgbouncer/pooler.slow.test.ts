@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { Pool } from "pg";
 import { createOutbox, event, fireAll, receiver, replayEvents } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { hostileTexts } from "../../suite/storage/samples.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";

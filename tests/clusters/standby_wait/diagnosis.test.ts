@@ -8,7 +8,7 @@ import { coreOf } from "../../../src/core.ts";
 import { checkWithNotes } from "../../../src/operations/checks/check.ts";
 import { LockMonitor } from "../../../src/relay/lock_monitor.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { SLOW_COMMIT_MS } from "../../../src/storage/shared/standby_watch.ts";
+import { SLOW_COMMIT_MS } from "../../../src/storage/connection/standby_watch.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { startStandby } from "../../support/postgres_server.ts";

@@ -4,7 +4,7 @@ import { createPool } from "mysql2/promise";
 import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
 import { checkWithNotes } from "../../../src/operations/checks/check.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
+import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { queryOnce } from "../../support/mysql.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { consumer, createOutbox, deliverPending, fire, handle, OutcomeUnknown, receiver } from "../../../mod.ts";
-import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
+import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { runOn } from "../../support/postgres_setups.ts";

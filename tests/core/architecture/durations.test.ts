@@ -5,7 +5,7 @@ import { sourceFiles } from "../../support/source_files.ts";
 /** Files that read a stopwatch, each with the reason why a slow machine cannot make them fail. */
 const STOPWATCHES: Readonly<Record<string, string>> = {
   "tests/core/delivery/": "its time is virtual",
-  "tests/core/storage/shared/session_watch.test.ts": "its time is virtual",
+  "tests/core/storage/connection/session_watch.test.ts": "its time is virtual",
   "tests/processes/e2e/restarting.slow.test.ts": "a slower run may log more lines",
   "tests/proof/prove": "it prints how long a proof took",
   "tests/support/": "it controls time, or prints how long a file took",

@@ -8,7 +8,7 @@ const allowed = new Map(
     [, folder, imports],
   ) => [folder!, [...imports!.matchAll(/`([^`]+)`/g)].map(([, name]) => name!)]),
 );
-const FOUNDATION = ["declaration", "storage", "storage/sql", "core.ts"];
+const FOUNDATION = ["declaration", "storage/contract", "storage/connection", "storage/sql", "core.ts"];
 
 // The files that may import each package. `onlyDynamic` packages are loaded on demand, so users need not install them.
 const packages: Record<string, { where: string | string[]; onlyDynamic?: true }> = {
@@ -100,12 +100,12 @@ describe("imports", () => {
   });
 
   it("are rejected when they point upwards or load a driver eagerly", () => {
-    assert.equal(mayImport("src/declaration/event.ts", "src/storage/states.ts"), false);
+    assert.equal(mayImport("src/declaration/event.ts", "src/storage/contract/states.ts"), false);
     assert.equal(mayImport("src/firing/fire.ts", "src/delivery/pipeline.ts"), false);
     assert.equal(mayImport("src/outbox.ts", "src/storage/postgres/mod.ts"), false);
     assert.equal(mayImport("src/storage/sql/storage.ts", "src/storage/mysql/mod.ts"), false);
     assert.equal(mayImport("src/storage/mysql/mod.ts", "src/storage/sqlite/rows.ts"), false);
-    assert.equal(mayImport("src/storage/storage.ts", "src/storage/sql/runner.ts"), false);
+    assert.equal(mayImport("src/storage/contract/storage.ts", "src/storage/sql/runner.ts"), false);
     assert.equal(mayImport("src/util/clock.ts", "src/core.ts"), false);
     assert.equal(mayImport("src/delivery/pipeline.ts", "src/firing/scope.ts"), true);
     assert.match(

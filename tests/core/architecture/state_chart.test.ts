@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { MOVES } from "../../../src/storage/states.ts";
+import { MOVES } from "../../../src/storage/contract/states.ts";
 import { stateChart, withStateChart } from "../../../tools/state_chart.ts";
 import { readText } from "../../support/source_files.ts";
 
 describe("the state chart", () => {
-  it("in docs/concepts.md matches src/storage/states.ts", () => {
+  it("in docs/concepts.md matches src/storage/contract/states.ts", () => {
     const page = readText("docs/concepts.md");
     assert.equal(page, withStateChart(page), "Run `deno run -A tools/state_chart.ts`");
   });

@@ -15,7 +15,7 @@ import {
 import { catalogueOf } from "../../../src/catalogue/catalogue.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import { encodeEnvelope } from "../../../src/messaging/encode_envelope.ts";
-import type { EventRecord } from "../../../src/storage/records.ts";
+import type { EventRecord } from "../../../src/storage/contract/records.ts";
 import { inProcessBroker } from "../../../src/testing/in_process_broker.ts";
 
 interface Document {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseIdList } from "../../../src/cli/id_list.ts";
-import { isDeliveryId } from "../../../src/storage/shared/keys.ts";
+import { isDeliveryId } from "../../../src/storage/contract/keys.ts";
 import { isEventId } from "../../../src/util/uuid.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { shop } from "../../support/cli/shop.ts";

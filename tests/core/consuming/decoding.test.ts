@@ -7,7 +7,7 @@ import type { IncomingMessage } from "../../../mod.ts";
 import { decodeEnvelope, type Envelope, isUnreadable } from "../../../src/messaging/decode_envelope.ts";
 import { encodeEnvelope } from "../../../src/messaging/encode_envelope.ts";
 import { toUriReference } from "../../../src/messaging/uri_reference.ts";
-import type { EventRecord } from "../../../src/storage/records.ts";
+import type { EventRecord } from "../../../src/storage/contract/records.ts";
 import { message, raw } from "../../suite/consuming/samples.ts";
 
 const attributes = { specversion: "1.0", id: "7", source: "/depot", type: "order.placed" };

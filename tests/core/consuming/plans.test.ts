@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Fence } from "../../../src/storage/settlement.ts";
+import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import { aMessage } from "../../suite/storage/samples.ts";
 import { libsqlPlansOf, type StorageCall } from "../../support/sent_statements.ts";
 import { GivenFile } from "../storage/sqlite/given.ts";

@@ -1,5 +1,5 @@
-import { completeStorage } from "../../../src/storage/backend.ts";
-import { DatabaseCheck } from "../../../src/storage/database_check.ts";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { DatabaseCheck } from "../../../src/storage/connection/database_check.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { type Core, needsOf } from "../../../src/core.ts";
 import { event } from "../../../src/declaration/event.ts";
@@ -10,13 +10,13 @@ import { resolveSettings, type Settings } from "../../../src/declaration/setting
 import { Attempt, type Interruption } from "../../../src/delivery/attempt/attempt.ts";
 import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts.ts";
 import { DurableContext } from "../../../src/delivery/executor/context.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import { Observers } from "../../../src/util/observers.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { Liveness } from "../../../src/util/liveness.ts";
 import { WriteOutage } from "../../../src/util/write_outage.ts";
 import { WriteProbe } from "../../../src/delivery/attempt/write_probe.ts";
-import { RequestWatch } from "../../../src/storage/shared/own_requests.ts";
+import { RequestWatch } from "../../../src/storage/connection/own_requests.ts";
 
 /** A core for unit tests, with only the given storage methods. */
 export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {

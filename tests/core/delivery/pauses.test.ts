@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { PauseCache } from "../../../src/delivery/pauses/pause_cache.ts";
 import { pausedBetween, periodsAfter } from "../../../src/delivery/pauses/periods.ts";
-import type { PauseRecord, PauseSnapshot } from "../../../src/storage/pauses.ts";
+import type { PauseRecord, PauseSnapshot } from "../../../src/storage/contract/pauses.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { coreOf } from "./given.ts";
 

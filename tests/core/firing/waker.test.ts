@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Waker } from "../../../src/firing/waker.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { VirtualTime } from "../../support/virtual_time.ts";
 
 function given(time: VirtualTime, intervalMs = 100, answer = () => Promise.resolve()) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { upkeepOf } from "../../../src/maintenance/tasks.ts";
 import { Upkeep } from "../../../src/maintenance/upkeep.ts";
-import type { StorageOperations } from "../../../src/storage/operations.ts";
+import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { realTimers, timersOf } from "../../../src/util/clock.ts";
 import { coreOf } from "../delivery/given.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { databaseFindings } from "../../../src/operations/checks/database.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
-import type { Inspection } from "../../../src/storage/operations.ts";
+import type { Inspection } from "../../../src/storage/contract/operations.ts";
 
 const minutes = (count: number) => count * 60_000;
 const at = Date.UTC(2030, 0, 1);

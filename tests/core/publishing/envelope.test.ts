@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { encodeEnvelope, type EnvelopeFormat } from "../../../src/messaging/encode_envelope.ts";
-import type { EventRecord } from "../../../src/storage/records.ts";
+import type { EventRecord } from "../../../src/storage/contract/records.ts";
 
 const event: EventRecord = {
   id: "0193a1b2-0000-7000-8000-000000000001",

@@ -5,8 +5,8 @@ import type { Outcome } from "../../../src/retry/outcome.ts";
 import { NotYet, PermanentFailure, RetryAfter } from "../../../src/retry/control_errors.ts";
 import { decideSettlement, type RetryContext, suspensionMs } from "../../../src/retry/decide_settlement.ts";
 import type { Duration } from "../../../src/util/duration.ts";
-import type { Settlement } from "../../../src/storage/settlement.ts";
-import { columnsOf } from "../../../src/storage/shared/settle.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
+import { columnsOf } from "../../../src/storage/sql/settle.ts";
 
 const THEN_REQUEUE = `then run "owed requeue PATH/TO/outbox.ts --delivery-id ID" with this delivery's id, or call ` +
   "requeueDead with deliveryIds";

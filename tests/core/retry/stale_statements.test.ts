@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { excuseStaleStatement } from "../../../src/retry/stale_statements.ts";
-import { isStaleStatement } from "../../../src/storage/shared/driver_errors.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import { isStaleStatement } from "../../../src/storage/connection/driver_errors.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { PARTNER_ERRORS, staleStatement } from "../../support/database_errors.ts";
 

@@ -9,7 +9,7 @@ import {
   savepointCommandsIn,
   sqliteAccessOf,
   writeIn,
-} from "../../../src/storage/shared/boundaries.ts";
+} from "../../../src/storage/connection/boundaries.ts";
 import { queuedClient } from "../../../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../../support/databases.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { guard, type GuardState } from "../../../src/storage/shared/guard.ts";
+import { guard, type GuardState } from "../../../src/storage/connection/guard.ts";
 
 function state(): GuardState & { failures: unknown[] } {
   const failures: unknown[] = [];

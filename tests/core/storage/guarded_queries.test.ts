@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { guard } from "../../../src/storage/shared/guard.ts";
+import { guard } from "../../../src/storage/connection/guard.ts";
 
 class LazyQuery extends Promise<void> {}
 

@@ -18,7 +18,7 @@ import {
   showEvent,
   type Storage,
 } from "../../../mod.ts";
-import type { StorageTransaction } from "../../../src/storage/transaction.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { readRecording, type releases } from "../../suite/compatibility/releases.ts";
 import { GivenFile } from "./sqlite/given.ts";
 

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createPool } from "mysql2/promise";
-import { completeStorage } from "../../../src/storage/backend.ts";
-import type { LimitRecord } from "../../../src/storage/limits.ts";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import type { LimitRecord } from "../../../src/storage/contract/limits.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { PruneArm } from "../../../src/storage/operations.ts";
+import type { PruneArm } from "../../../src/storage/contract/operations.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { request } from "../../suite/storage/prune.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";

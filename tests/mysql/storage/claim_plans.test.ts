@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { createPool, type Pool } from "mysql2/promise";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { targetDigest } from "../../../src/storage/shared/keys.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import { targetDigest } from "../../../src/storage/contract/keys.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 

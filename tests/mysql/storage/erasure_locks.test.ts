@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createOutbox, erase, fire, type Outbox, receiver } from "../../../mod.ts";
-import { targetDigest } from "../../../src/storage/shared/keys.ts";
+import { targetDigest } from "../../../src/storage/contract/keys.ts";
 import { change, Changed } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks } from "./locks.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Consumer, consumer, type ConsumerOptions, handle, receiveMessage, retryParked } from "../../../mod.ts";
-import { LockConflict } from "../../../src/storage/inbox.ts";
+import { LockConflict } from "../../../src/storage/contract/inbox.ts";
 import { message, OrderPlaced, raw } from "../../suite/consuming/samples.ts";
 import { Checkpoint } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks, type Say } from "./locks.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { boundaryIn, implicitCommitIn, maySetSavepoint } from "../../../src/storage/shared/boundaries.ts";
+import { boundaryIn, implicitCommitIn, maySetSavepoint } from "../../../src/storage/connection/boundaries.ts";
 
 describe("scanning MySQL statements", () => {
   it("finds the commands that begin or end a transaction", () => {

@@ -23,8 +23,8 @@ import {
 import { exitCodeOf } from "../../../src/cli/exit_codes.ts";
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { errorType } from "../../../src/util/log.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";

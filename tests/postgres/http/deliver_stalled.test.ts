@@ -6,7 +6,7 @@ import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { patientHealthApp } from "../../support/health_app.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Sql } from "postgres";
 import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
-import { NoAnswer } from "../../../src/storage/shared/deadline.ts";
+import { NoAnswer } from "../../../src/storage/connection/deadline.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsDrivers } from "../../support/postgresjs.ts";
 import { withinHangLimit } from "../../support/wait_for.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import type { StorageOperations } from "../../../src/storage/operations.ts";
+import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";

@@ -8,8 +8,8 @@ import { migrationsOf, type Step } from "../../../src/storage/postgres/migration
 import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import type { ClaimedDelivery, NewEvent } from "../../../src/storage/records.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent, range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { assertKeeps, assertShrinks, burst, trickle } from "../../suite/storage/idle_connections.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";

@@ -5,7 +5,7 @@ import postgres, { type Sql, type TransactionSql } from "postgres";
 import postgres4, { type TransactionSql as TransactionSql4 } from "postgres4";
 import { createOutbox } from "../../../mod.ts";
 import { postgresStorage, type PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 type ClientOf<S> = S extends Storage<infer Client> ? Client : never;

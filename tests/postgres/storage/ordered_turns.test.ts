@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres4";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage, StorageTransaction } from "../../../src/storage/storage.ts";
+import type { Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor, withinHangLimit } from "../../support/wait_for.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { NoAnswer } from "../../../src/storage/shared/deadline.ts";
+import { NoAnswer } from "../../../src/storage/connection/deadline.ts";
 import { PendingTransactions, PoolReplaced } from "../../../src/storage/postgres/connection/pending_transactions.ts";
 import { takeTime } from "../../support/wait_for.ts";
 

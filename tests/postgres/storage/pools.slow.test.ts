@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Client, type ClientConfig, Pool } from "pg";
-import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
+import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { describePools } from "../../suite/storage/postgres_pools.ts";

@@ -4,7 +4,7 @@ import postgres, { type TransactionSql } from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { DatabaseUnreachable, WorkFailed } from "../../../src/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { StorageTransaction } from "../../../src/storage/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import { retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres, { type TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { GivenFile } from "../../core/storage/sqlite/given.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { DEADLINE_MS } from "../../../src/storage/shared/deadline.ts";
+import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { message } from "../../suite/consuming/samples.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";

@@ -3,7 +3,7 @@ import { Pool } from "pg";
 import postgres from "postgres";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type FailoverSite, silentFailoverSuite } from "../../suite/failures/silent_failover.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";

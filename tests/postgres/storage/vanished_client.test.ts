@@ -5,7 +5,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { migrationsOf } from "../../../src/storage/postgres/migrations/migrations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { runWrite } from "../../../src/storage/postgres/run_transaction.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aMessage, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresTraffic, sentToPostgres } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import type { PruneArm } from "../../../src/storage/operations.ts";
+import type { PruneArm } from "../../../src/storage/contract/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Fence, Settlement } from "../../../src/storage/settlement.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, aMessage, anEvent, forgotten, range, released, succeeded } from "../../suite/storage/samples.ts";
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";

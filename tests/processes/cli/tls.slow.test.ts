@@ -8,7 +8,7 @@ import postgres, { type Sql } from "postgres";
 import { withConnectionAdvice } from "../../../src/cli/connection_advice.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { createOutbox } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";

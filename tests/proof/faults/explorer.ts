@@ -1,5 +1,5 @@
 import { DatabaseUnreachable } from "../../../mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";

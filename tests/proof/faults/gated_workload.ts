@@ -1,7 +1,7 @@
 import { createClient } from "@libsql/client";
 import postgres from "postgres4";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { type Phase, postgresWire } from "../../support/postgres_wire.ts";
 import type { BackendName } from "../backends.ts";

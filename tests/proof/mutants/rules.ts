@@ -40,7 +40,7 @@ export const ruleMutants: readonly Mutant[] = [
       "a hand-over without a reply",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/guard.ts", "tests/core/storage/guard.test.ts", [
+  ...mutantsOf("src/storage/connection/guard.ts", "tests/core/storage/guard.test.ts", [
     [
       "only the outbox ends its transactions",
       "        if (RUNNERS.has(property)) inspect(args[0], state);\n",
@@ -48,7 +48,7 @@ export const ruleMutants: readonly Mutant[] = [
       "rejects transaction control statements",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/settle.ts", "tests/core/storage/libsql_conformance.test.ts", [
+  ...mutantsOf("src/storage/sql/settle.ts", "tests/core/storage/libsql_conformance.test.ts", [
     [
       "a batch names each row under its own claim",
       "if (last?.claimedAt !== claimedAt || last.claimedBy !== claimedBy) {",
@@ -299,7 +299,7 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/core/publishing/confirms.test.ts",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/settle.ts", OUTBOX, [
+  ...mutantsOf("src/storage/sql/settle.ts", OUTBOX, [
     [
       "the latest claim of a row wins",
       "other.fence.claimedAt < item.fence.claimedAt) latest.set",
@@ -308,7 +308,7 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/core/storage/libsql_conformance.test.ts",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/claimed.ts", OUTBOX, [
+  ...mutantsOf("src/storage/sql/claimed.ts", OUTBOX, [
     [
       "a transaction cannot claim the row it acknowledges",
       "acknowledged.map((fence) => ({ fence, leaseMs: OWN_LEASE_MS }))",

@@ -99,7 +99,7 @@ export const standbyMutants: readonly Mutant[] = [
       "confirms nothing",
     ],
   ]),
-  ...mutantsOf("src/storage/shared/own_requests.ts", DIAGNOSIS, [
+  ...mutantsOf("src/storage/connection/own_requests.ts", DIAGNOSIS, [
     ["Standby: an overdue request names it", "await this.#storage.standby.isWaiting()", "false", "instead of a lock"],
   ]),
   ...mutantsOf("src/relay/lock_monitor.ts", DIAGNOSIS, [

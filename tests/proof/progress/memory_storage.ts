@@ -2,15 +2,15 @@
  * A storage in memory, with only what firing, relays, eager delivery and pausing need. It answers as SQLite does, which
  * progress.slow.test.ts checks by comparing timelines. It has no rollback, row locks, dead rows or payload limit.
  */
-import type { StorageHeartbeats } from "../../../src/storage/heartbeats.ts";
-import type { LimitRecord, StorageLimits } from "../../../src/storage/limits.ts";
-import type { ClaimedInOrder } from "../../../src/storage/ordered.ts";
-import type { PauseRecord, StoragePauses } from "../../../src/storage/pauses.ts";
-import type { ClaimedDelivery, DeliveryRecord, EventRecord } from "../../../src/storage/records.ts";
-import type { Answer, Fence, FencedSettlement } from "../../../src/storage/settlement.ts";
-import { targetDigest } from "../../../src/storage/shared/keys.ts";
-import type { Position, Storage, StorageTransaction } from "../../../src/storage/storage.ts";
-import type { StorageTargets, TargetQuota } from "../../../src/storage/targets.ts";
+import type { StorageHeartbeats } from "../../../src/storage/contract/heartbeats.ts";
+import type { LimitRecord, StorageLimits } from "../../../src/storage/contract/limits.ts";
+import type { ClaimedInOrder } from "../../../src/storage/contract/ordered.ts";
+import type { PauseRecord, StoragePauses } from "../../../src/storage/contract/pauses.ts";
+import type { ClaimedDelivery, DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
+import type { Answer, Fence, FencedSettlement } from "../../../src/storage/contract/settlement.ts";
+import { targetDigest } from "../../../src/storage/contract/keys.ts";
+import type { Position, Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTargets, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Instant } from "../../../src/util/instant.ts";
 
 /** How long a due row gives its order key priority over the scan, in microseconds. */

@@ -1,8 +1,8 @@
 /** Runs a scenario on real relays through the public API, and records what the application observes. */
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as owed from "../../../mod.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { realSleep } from "../../../src/util/clock.ts";
 import { eventCount, HORIZON_MS, LEASE_MS, POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";

@@ -8,7 +8,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { getBuiltinModule, nextTick, versions } from "node:process";
 import nodeTimers from "node:timers";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type Clock, realTimers } from "../../../src/util/clock.ts";
 import { Random } from "../random.ts";
 import { turn } from "../../support/wait_for.ts";

@@ -1,6 +1,6 @@
 /** Calls that compete for a delivery or an event. */
 import assert from "node:assert/strict";
-import type { ClaimedDelivery, NewEvent } from "../../../src/storage/records.ts";
+import type { ClaimedDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Fired, Given } from "../../suite/storage/given.ts";
 import { fireKeys, heads } from "../../suite/storage/ordered_given.ts";
 import { aDelivery, anEvent, dead, retryIn, succeeded } from "../../suite/storage/samples.ts";

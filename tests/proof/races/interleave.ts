@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createPool } from "mysql2";
 import { callObserved } from "../../../src/storage/mysql/drivers/mysql2.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { Given } from "../../suite/storage/given.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { mysqlUrl } from "../../support/mysql.ts";

@@ -1,7 +1,7 @@
 /** Calls that compete for a message of the inbox. */
 import assert from "node:assert/strict";
-import type { KeptMessage } from "../../../src/storage/inbox.ts";
-import type { Fence } from "../../../src/storage/settlement.ts";
+import type { KeptMessage } from "../../../src/storage/contract/inbox.ts";
+import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import type { Given } from "../../suite/storage/given.ts";
 import { type Contender, type Race, twice } from "./interleave.ts";
 

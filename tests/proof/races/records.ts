@@ -1,6 +1,6 @@
 /** Calls that compete for a limit, a pause, a heartbeat or an announcement. */
 import assert from "node:assert/strict";
-import type { PauseRecord } from "../../../src/storage/pauses.ts";
+import type { PauseRecord } from "../../../src/storage/contract/pauses.ts";
 import type { Given } from "../../suite/storage/given.ts";
 import { type Contender, type Contest, type Race, twice } from "./interleave.ts";
 

@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../../src/adapters/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { installTools } from "../../../tools/install.ts";
 import { guidePrograms } from "./guide_programs.ts";
 

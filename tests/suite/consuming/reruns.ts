@@ -1,7 +1,7 @@
 /** Reruns that use no attempt. */
 import assert from "node:assert/strict";
 import { BrokerUnavailable, receiveMessage, retryParked } from "../../../mod.ts";
-import { LockConflict } from "../../../src/storage/inbox.ts";
+import { LockConflict } from "../../../src/storage/contract/inbox.ts";
 import { PARTNER_ERRORS, staleStatement } from "../../support/database_errors.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { aboutTime } from "../outbox/timing.ts";

@@ -13,7 +13,7 @@ import {
   type Tx,
 } from "../../../mod.ts";
 import { STANDSTILL_MS } from "../../../src/firing/pool_deadlock.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { runOn } from "../../support/postgres_setups.ts";
 import { turn, waitFor, withinHangLimit } from "../../support/wait_for.ts";

@@ -1,7 +1,7 @@
 /** Runs a relay or consumer on a real database, one simulated minute at a time. */
 import type { CreateOutboxOptions, Outbox, Storage } from "../../../mod.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
-import { completeStorage } from "../../../src/storage/backend.ts";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { turn, waitFor } from "../../support/wait_for.ts";
 

@@ -8,8 +8,8 @@ import {
   type Receiver,
 } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
-import type { DeliveryRecord, EventRecord } from "../../../src/storage/records.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { WorkFailed } from "../../../src/errors.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { StorageTransaction } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { WorkFailed } from "../../../src/errors.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Acknowledgement, StorageTransaction } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Acknowledgement, StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";
 import { missingTable } from "../../support/database_errors.ts";

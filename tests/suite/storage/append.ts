@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { NewDelivery, NewEvent } from "../../../src/storage/records.ts";
+import type { NewDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
 import { uuidv7 } from "../../../src/util/uuid.ts";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, after, anEvent, range } from "./samples.ts";

@@ -116,7 +116,7 @@ export const blockedKeyCases: Cases = {
 
   "unblocking covers a key's targets but not keys sharing its prefix": async (given) => {
     const digestOf = async (target: string) => {
-      const { orderKeyOf } = await import("../../../src/storage/shared/keys.ts");
+      const { orderKeyOf } = await import("../../../src/storage/contract/keys.ts");
       return orderKeyOf({ id: "", key: "a" }, target);
     };
     for (const target of ["x", "y"]) await given.fire({ key: "a", target, orderKey: await digestOf(target) });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { CancelFilter } from "../../../src/storage/operations.ts";
-import type { StorageTransaction } from "../../../src/storage/storage.ts";
+import type { CancelFilter } from "../../../src/storage/contract/operations.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, released, retryIn, succeeded } from "./samples.ts";
 import { TRANSACTION_ENDED } from "../../support/database_errors.ts";

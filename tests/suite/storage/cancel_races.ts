@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, range, succeeded } from "./samples.ts";
 

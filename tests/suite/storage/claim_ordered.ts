@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Settlement } from "../../../src/storage/settlement.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { claimHeads, fireKeys, heads } from "./ordered_given.ts";
 import {

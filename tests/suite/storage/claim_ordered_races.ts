@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type Cases, Given } from "./given.ts";
 import { claimHeads, fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, anEvent, dead, range, released, retryIn, succeeded } from "./samples.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Given, idsOf } from "./given.ts";
 import { aDelivery, anEvent, inOrder, range, released, retryIn, succeeded } from "./samples.ts";
 

@@ -1,4 +1,4 @@
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import type { OpenDatabase } from "./harness.ts";
 
 /** The SQL that a case must write when it bypasses the storage. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { EndedFilter } from "../../../src/storage/operations.ts";
+import type { EndedFilter } from "../../../src/storage/contract/operations.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, orphaned, range, succeeded } from "./samples.ts";
 

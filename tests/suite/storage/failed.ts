@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { FailedFilter, FailedRecord } from "../../../src/storage/operations.ts";
+import type { FailedFilter, FailedRecord } from "../../../src/storage/contract/operations.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, range, retryIn, succeeded } from "./samples.ts";
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import type { Instant } from "../../../src/util/instant.ts";
-import type { ClaimedDelivery, DeliveryRecord, NewDelivery, NewEvent } from "../../../src/storage/records.ts";
-import type { Answer, Fence, FencedSettlement, Settlement } from "../../../src/storage/settlement.ts";
+import type { ClaimedDelivery, DeliveryRecord, NewDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Answer, Fence, FencedSettlement, Settlement } from "../../../src/storage/contract/settlement.ts";
 import type {
   Acknowledgement,
   AcknowledgementLimits,
   ClaimRequest,
   Storage,
   StorageTransaction,
-} from "../../../src/storage/storage.ts";
+} from "../../../src/storage/contract/storage.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { aDelivery, after, anEvent } from "./samples.ts";
 import { nowAssertion } from "../../support/assert_now.ts";

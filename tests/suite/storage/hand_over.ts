@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/backend.ts";
-import type { HandOverRequest } from "../../../src/storage/hand_over.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Settlement } from "../../../src/storage/settlement.ts";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import type { HandOverRequest } from "../../../src/storage/contract/hand_over.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, dead, released, retryIn, succeeded } from "./samples.ts";

@@ -1,4 +1,4 @@
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 
 /** A row as the driver gives it. */
 export type Row = Readonly<Record<string, unknown>>;

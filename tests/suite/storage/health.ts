@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { HealthRecord, ReceiverHealthRecord } from "../../../src/storage/records.ts";
+import type { HealthRecord, ReceiverHealthRecord } from "../../../src/storage/contract/records.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
 

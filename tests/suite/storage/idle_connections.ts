@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { TRIM_INTERVAL_MS } from "../../../src/storage/shared/pool_trimmer.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import { TRIM_INTERVAL_MS } from "../../../src/storage/connection/pool_trimmer.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { range } from "./samples.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { runInNewContext } from "node:vm";
-import type { ClaimedMessage, Parking } from "../../../src/storage/inbox.ts";
+import type { ClaimedMessage, Parking } from "../../../src/storage/contract/inbox.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import { aMessage, range } from "./samples.ts";

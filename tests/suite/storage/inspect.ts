@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Owing } from "../../../src/storage/operations.ts";
-import { OWED, SETTLED } from "../../../src/storage/states.ts";
+import type { Owing } from "../../../src/storage/contract/operations.ts";
+import { OWED, SETTLED } from "../../../src/storage/contract/states.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { dialectOf, dropIndex } from "./dialect.ts";
 import type { Cases } from "./given.ts";

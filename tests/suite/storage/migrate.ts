@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createOutbox, deliverPending, event, fire, MigrationsDiffer, receiver } from "../../../mod.ts";
-import { tableOfMigration } from "../../../src/storage/shared/migrations.ts";
-import type { Migration } from "../../../src/storage/storage.ts";
+import { tableOfMigration } from "../../../src/storage/sql/migrations.ts";
+import type { Migration } from "../../../src/storage/contract/storage.ts";
 import { dialectOf, dropIndex } from "./dialect.ts";
 import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";

@@ -1,7 +1,7 @@
 import { type Connection as CallbackConnection, createPool as createCallbackPool } from "mysql2";
 import { type Connection, createPool } from "mysql2/promise";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { freshMysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { ofConsumers, type OpenDatabase, type Row } from "./harness.ts";
 

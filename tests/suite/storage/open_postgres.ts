@@ -1,7 +1,7 @@
 import { Pool, type PoolClient } from "pg";
 import type { TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type BunSql, newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema } from "../../support/databases.ts";
 import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgresjs.ts";

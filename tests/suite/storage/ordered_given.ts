@@ -1,6 +1,6 @@
-import type { ClaimedInOrder, ClaimOrderedRequest, Heads } from "../../../src/storage/ordered.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Storage, StorageTransaction } from "../../../src/storage/storage.ts";
+import type { ClaimedInOrder, ClaimOrderedRequest, Heads } from "../../../src/storage/contract/ordered.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import type { Given } from "./given.ts";
 
 /** What `claimHeads` takes, all of it optional. */

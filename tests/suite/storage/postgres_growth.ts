@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type PostgresClient, postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { aDelivery, anEvent, dead, forgotten, range, released, succeeded } from "./samples.ts";

@@ -17,7 +17,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent, succeeded } from "./samples.ts";
 import { type Logs, recordLogs } from "../outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { createOutbox, event, fireAll, type Receiver, receiver, runRelay } from "@owed/outbox";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../outbox/logs.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createOutbox, deliverPending, event, fire, receiver } from "@owed/outbox";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { range } from "./samples.ts";
 
 const Placed = event<number>("order.placed");

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import type { PruneArm, PruneBatch, PruneRequest } from "../../../src/storage/operations.ts";
-import type { NewEvent } from "../../../src/storage/records.ts";
-import type { Settlement } from "../../../src/storage/settlement.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { PruneArm, PruneBatch, PruneRequest } from "../../../src/storage/contract/operations.ts";
+import type { NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Fired, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
 import { aDelivery, anEvent, dead, inOrder, orphaned, range, retryIn, succeeded } from "./samples.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { PruneArm } from "../../../src/storage/operations.ts";
-import type { NewEvent } from "../../../src/storage/records.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { PruneArm } from "../../../src/storage/contract/operations.ts";
+import type { NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { batches, DAY, ofArm, request } from "./prune.ts";
 import { wanted } from "./reopen.ts";

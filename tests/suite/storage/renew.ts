@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import { type Cases, idsOf } from "./given.ts";
 import { range, released, retryIn, succeeded } from "./samples.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { NewEvent } from "../../../src/storage/records.ts";
-import type { Reopened, Storage } from "../../../src/storage/storage.ts";
+import type { NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Reopened, Storage } from "../../../src/storage/contract/storage.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";

@@ -1,7 +1,7 @@
-import type { KeptMessage } from "../../../src/storage/inbox.ts";
+import type { KeptMessage } from "../../../src/storage/contract/inbox.ts";
 import type { Instant } from "../../../src/util/instant.ts";
-import type { NewDelivery, NewEvent } from "../../../src/storage/records.ts";
-import type { Settlement } from "../../../src/storage/settlement.ts";
+import type { NewDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { uuidv7 } from "../../../src/util/uuid.ts";
 
 /** A minimal event with the given fields. */

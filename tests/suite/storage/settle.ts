@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Settlement } from "../../../src/storage/settlement.ts";
+import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import {
   after,

@@ -18,7 +18,7 @@ import {
   type Subscription,
 } from "@owed/outbox";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { range } from "./samples.ts";

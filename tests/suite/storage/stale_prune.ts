@@ -1,5 +1,5 @@
-import type { PruneBatch, PruneCandidate, PruneRequest } from "../../../src/storage/operations.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { PruneBatch, PruneCandidate, PruneRequest } from "../../../src/storage/contract/operations.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 
 /** Prunes among candidates that were read earlier, as if the rows had changed between the scan and the delete. */
 export async function pruneAmong(

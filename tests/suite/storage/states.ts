@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/backend.ts";
-import type { DeliveryRecord, NewEvent } from "../../../src/storage/records.ts";
-import type { Fence, Settlement } from "../../../src/storage/settlement.ts";
-import { type Move, MOVES, OWED, SETTLED, type Status } from "../../../src/storage/states.ts";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import type { DeliveryRecord, NewEvent } from "../../../src/storage/contract/records.ts";
+import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";
+import { type Move, MOVES, OWED, SETTLED, type Status } from "../../../src/storage/contract/states.ts";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, anEvent, dead, deferredFor, notYet, orphaned, released, retryIn, succeeded } from "./samples.ts";
 

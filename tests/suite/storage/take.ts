@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { Instant } from "../../../src/util/instant.ts";
-import type { ClaimedDelivery } from "../../../src/storage/records.ts";
-import type { Fence } from "../../../src/storage/settlement.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
+import type { Fence } from "../../../src/storage/contract/settlement.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { LimitRecord } from "../../../src/storage/limits.ts";
-import { orderKeyOf, targetKey } from "../../../src/storage/shared/keys.ts";
-import type { ClaimedTargets, ClaimTargetsRequest, TargetQuota } from "../../../src/storage/targets.ts";
+import type { LimitRecord } from "../../../src/storage/contract/limits.ts";
+import { orderKeyOf, targetKey } from "../../../src/storage/contract/keys.ts";
+import type { ClaimedTargets, ClaimTargetsRequest, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Cases, Given } from "./given.ts";
 import { range, released, succeeded } from "./samples.ts";
 

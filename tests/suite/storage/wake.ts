@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { waitFor } from "../../support/wait_for.ts";
-import type { Storage } from "../../../src/storage/storage.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 import type { Cases } from "./given.ts";
 import { range } from "./samples.ts";
 

@@ -8,9 +8,9 @@ import {
   PING_TIMEOUT_MS,
   SLOW_STATEMENT_FACTOR,
   withDeadline,
-} from "../../shared/deadline.ts";
+} from "../../connection/deadline.ts";
 import { nullable, text } from "../../sql/columns.ts";
-import type { Migration, StorageTransaction } from "../../storage.ts";
+import type { Migration, StorageTransaction } from "../../contract/storage.ts";
 import { inDatabase } from "../own_database.ts";
 import { selectValues } from "../select.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
@@ -42,7 +42,7 @@ import { type PoolName, Pools } from "./pools.ts";
 import { readSetup, requireSafeSetup } from "./requirements.ts";
 import { StartingDatabase } from "./starting_database.ts";
 import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } from "./managed_transaction.ts";
-import { StandbyWatch } from "../../shared/standby_watch.ts";
+import { StandbyWatch } from "../../connection/standby_watch.ts";
 import { inspectStandby } from "../standby.ts";
 
 /** The pool and timeout of a session's statements. */

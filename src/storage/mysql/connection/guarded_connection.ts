@@ -1,4 +1,4 @@
-import { boundaryIn, maySetSavepoint } from "../../shared/boundaries.ts";
+import { boundaryIn, maySetSavepoint } from "../../connection/boundaries.ts";
 import { callObserved, type DriverConnection, statementTextOf } from "../drivers/mysql2.ts";
 import type { ManagedTransaction } from "./managed_transaction.ts";
 

@@ -1,6 +1,6 @@
-import { savepointCommandsIn } from "../../shared/boundaries.ts";
-import { CommitUnanswered, NoAnswer, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
-import { watchSession } from "../../shared/session_watch.ts";
+import { savepointCommandsIn } from "../../connection/boundaries.ts";
+import { CommitUnanswered, NoAnswer, SLOW_STATEMENT_FACTOR, withDeadline } from "../../connection/deadline.ts";
+import { watchSession } from "../../connection/session_watch.ts";
 import { cutConnection, type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
 import {
   DUPLICATE_KEY,

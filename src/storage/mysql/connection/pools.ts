@@ -1,6 +1,6 @@
-import { withDeadline } from "../../shared/deadline.ts";
-import { MISSING_DRIZZLE_CLIENT } from "../../shared/orm_advice.ts";
-import type { PoolTrimmer } from "../../shared/pool_trimmer.ts";
+import { withDeadline } from "../../connection/deadline.ts";
+import { MISSING_DRIZZLE_CLIENT } from "../../connection/orm_advice.ts";
+import type { PoolTrimmer } from "../../connection/pool_trimmer.ts";
 import { trimmerOf } from "../drivers/idle_connections.ts";
 import {
   cutConnection,

@@ -3,7 +3,7 @@
  * from the next, so only this shows that a fire comes after the COMMIT.
  */
 import { errorMonitor } from "node:events";
-import { boundariesIn, implicitCommitIn, mayHaveSeveralResults, maySetSavepoint } from "../../shared/boundaries.ts";
+import { boundariesIn, implicitCommitIn, mayHaveSeveralResults, maySetSavepoint } from "../../connection/boundaries.ts";
 import {
   callObserved,
   type DriverConnection,

@@ -2,9 +2,9 @@
 import { DatabaseUnreachable } from "../../../errors.ts";
 import type { FailureCause } from "../../../util/failure_policy.ts";
 import { isError } from "../../../util/realm.ts";
-import { NoAnswer } from "../../shared/deadline.ts";
-import { type DatabaseFailure, leavesNoConnection, translateFailure, unavailable } from "../../shared/errors.ts";
-import { SessionGone } from "../../shared/session_watch.ts";
+import { NoAnswer } from "../../connection/deadline.ts";
+import { type DatabaseFailure, leavesNoConnection, translateFailure, unavailable } from "../../connection/errors.ts";
+import { SessionGone } from "../../connection/session_watch.ts";
 
 export const DUPLICATE_KEY = 1062;
 const TABLE_IS_FULL = 1114;

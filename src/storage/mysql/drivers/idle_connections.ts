@@ -1,5 +1,5 @@
 /** Makes the pools that a storage owns close the connections that they no longer need. */
-import { canTrim, PoolTrimmer } from "../../shared/pool_trimmer.ts";
+import { canTrim, PoolTrimmer } from "../../connection/pool_trimmer.ts";
 import { type DriverConnection, type DriverPool, idleCount } from "./mysql2.ts";
 
 /** The `idleTimeout` of a pool that was given none. */

@@ -17,9 +17,9 @@ import {
   requireOwnRecords,
   retryWhileLocked,
   tableOfMigration,
-} from "../../shared/migrations.ts";
+} from "../../sql/migrations.ts";
 import { flag, integer, text } from "../../sql/columns.ts";
-import type { Migration } from "../../storage.ts";
+import type { Migration } from "../../contract/storage.ts";
 import type { Connections } from "../connection/connections.ts";
 import { DEADLOCK, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
 import { ownTable } from "../own_database.ts";

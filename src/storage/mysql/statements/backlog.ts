@@ -1,6 +1,6 @@
 import { COUNTED_QUEUE_ROWS } from "../../sql/backlog.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
-import type { BacklogQueries } from "../../sql/queries/relay.ts";
+import type { BacklogQueries } from "../../sql/backend_queries/relay.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";

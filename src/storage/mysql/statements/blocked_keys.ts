@@ -7,7 +7,7 @@
  */
 import { instant, integer, text } from "../../sql/columns.ts";
 import { TARGET_SUFFIX_LENGTH } from "../../sql/dialect.ts";
-import type { OperationQueries } from "../../sql/queries/operations.ts";
+import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";

@@ -1,10 +1,10 @@
 /** The query that finds the cleanup steps that may have work; see `sql/cleanup.ts`. */
-import type { CleanupSearch } from "../../cleanup.ts";
-import type { PruneArm } from "../../operations.ts";
-import { ERASURE_MARKS } from "../../shared/erased.ts";
+import type { CleanupSearch } from "../../contract/cleanup.ts";
+import type { PruneArm } from "../../contract/operations.ts";
+import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { type Probe, type Probes, selectStepsWithWork } from "../../sql/cleanup.ts";
 import { text } from "../../sql/columns.ts";
-import type { CleanupQueries } from "../../sql/queries/operations.ts";
+import type { CleanupQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";

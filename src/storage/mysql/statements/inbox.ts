@@ -1,15 +1,15 @@
 /**
- * The queries with which a consumer processes messages. `storage/inbox.ts` describes the statuses, and `../inbox.ts`
+ * The queries with which a consumer processes messages. `storage/contract/inbox.ts` describes the statuses, and `../inbox.ts`
  * has the claims.
  *
  * MySQL has no partial indexes, so the index `queue` holds two generated columns instead. While a message is owed, its
  * `phase` is `owed` and its `queue_at` is its due time. Afterwards `queue_at` is the time at which it ended.
  */
 import type { Instant } from "../../../util/instant.ts";
-import type { InboxMessage, KeptMessage } from "../../inbox.ts";
-import type { Fence } from "../../settlement.ts";
+import type { InboxMessage, KeptMessage } from "../../contract/inbox.ts";
+import type { Fence } from "../../contract/settlement.ts";
 import { type Column, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
-import type { ConsumingQueries, RetryTime } from "../../sql/queries/inbox.ts";
+import type { ConsumingQueries, RetryTime } from "../../sql/backend_queries/inbox.ts";
 import { DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";

@@ -8,8 +8,8 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { epochMs, flag, integer, json, nullable, text } from "../../sql/columns.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
-import type { LimitQueries, LimitWrite, SlotHolder, Starts } from "../../sql/queries/relay.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
+import type { LimitQueries, LimitWrite, SlotHolder, Starts } from "../../sql/backend_queries/relay.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";

@@ -1,6 +1,6 @@
 /** The queries with which an operator looks up events and ids. They lock nothing. */
 import { eventColumns, text } from "../../sql/columns.ts";
-import type { OperationQueries } from "../../sql/queries/operations.ts";
+import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";

@@ -1,8 +1,8 @@
 /** The queries with which operators and maintenance look after the inbox. Consumers' own are in `inbox.ts`. */
 import { nullable, text } from "../../sql/columns.ts";
 import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
-import type { InboxUpkeepQueries } from "../../sql/queries/inbox.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import type { InboxUpkeepQueries } from "../../sql/backend_queries/inbox.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";

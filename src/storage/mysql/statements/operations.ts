@@ -1,8 +1,8 @@
 /** Retries, cancels and dismisses deliveries. Each skips locked rows, which are running or being changed. */
-import type { RetryableRecord } from "../../operations.ts";
-import { isDeliveryId, validIds } from "../../shared/keys.ts";
+import type { RetryableRecord } from "../../contract/operations.ts";
+import { isDeliveryId, validIds } from "../../contract/keys.ts";
 import { instant, text } from "../../sql/columns.ts";
-import type { Now } from "../../sql/queries/query.ts";
+import type { Now } from "../../sql/backend_queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";

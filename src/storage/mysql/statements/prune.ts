@@ -1,10 +1,10 @@
 /** Deletes events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches. */
-import type { Prunable, PruneArm } from "../../operations.ts";
-import { ERASURE_MARKS } from "../../shared/erased.ts";
+import type { Prunable, PruneArm } from "../../contract/operations.ts";
+import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { instant, integer, nullable, text } from "../../sql/columns.ts";
 import { type Choice, PARTLY_PRUNED_SECONDS, REPAIR_SECONDS } from "../../sql/prune.ts";
-import type { PruneQueries, PruneSettings } from "../../sql/queries/operations.ts";
-import type { Optional } from "../../sql/queries/query.ts";
+import type { PruneQueries, PruneSettings } from "../../sql/backend_queries/operations.ts";
+import type { Optional } from "../../sql/backend_queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";

@@ -1,10 +1,10 @@
 /**
  * Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go.
  */
-import type { PauseRecord } from "../../pauses.ts";
-import { targetDigest } from "../../shared/keys.ts";
+import type { PauseRecord } from "../../contract/pauses.ts";
+import { targetDigest } from "../../contract/keys.ts";
 import { instant, integer, json, text } from "../../sql/columns.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";

@@ -1,14 +1,14 @@
 /** MySQL's implementation of `OutboxQueries`, which says what each query is for. */
-import type { EventRecord } from "../../records.ts";
+import type { EventRecord } from "../../contract/records.ts";
 import { eventColumns, instant, nullable, text } from "../../sql/columns.ts";
-import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/queries/outbox.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/backend_queries/outbox.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
-import { keepsItsTime } from "../../applications.ts";
+import { keepsItsTime } from "../../contract/applications.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
 

@@ -1,5 +1,5 @@
 import { text } from "../../sql/columns.ts";
-import type { HeartbeatQueries, PauseQueries } from "../../sql/queries/relay.ts";
+import type { HeartbeatQueries, PauseQueries } from "../../sql/backend_queries/relay.ts";
 import { DUPLICATE_KEY, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";

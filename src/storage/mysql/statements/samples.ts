@@ -4,11 +4,11 @@
  * The index `queue` holds `(phase, receiver_key, queue_at, id)`. A delivery's `phase` is `owed`, or else its final
  * status.
  */
-import type { QueueSample } from "../../samples.ts";
+import type { QueueSample } from "../../contract/samples.ts";
 import { countIf, epochMs, integer, mapped, nullable, text } from "../../sql/columns.ts";
-import type { Optional } from "../../sql/queries/query.ts";
-import type { SampleQueries } from "../../sql/queries/samples.ts";
-import type { Status } from "../../states.ts";
+import type { Optional } from "../../sql/backend_queries/query.ts";
+import type { SampleQueries } from "../../sql/backend_queries/samples.ts";
+import type { Status } from "../../contract/states.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";

@@ -3,10 +3,10 @@
  * and the regular prune, which starts from events, would never delete it. `StrandedDeliveryQueries` explains the
  * paging.
  */
-import { DELETED_REASON } from "../../shared/erased.ts";
+import { DELETED_REASON } from "../../contract/erased.ts";
 import { flag, instant, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { StrandedDeliveryQueries } from "../../sql/queries/erasure.ts";
+import type { StrandedDeliveryQueries } from "../../sql/backend_queries/erasure.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";

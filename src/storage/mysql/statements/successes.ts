@@ -4,7 +4,7 @@
  */
 import type { Instant } from "../../../util/instant.ts";
 import { instant, nullable, text } from "../../sql/columns.ts";
-import type { OperationQueries } from "../../sql/queries/operations.ts";
+import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";

@@ -5,9 +5,9 @@
  * `queue_at`, `owed_target` and `target_at` are generated columns; see `fragments/queues.ts`.
  */
 import { type ColumnsOf, flag, instant, integer, nullable, text } from "../../sql/columns.ts";
-import type { SweptRow, TargetQueries, WatchedReceiver } from "../../sql/queries/relay.ts";
+import type { SweptRow, TargetQueries, WatchedReceiver } from "../../sql/backend_queries/relay.ts";
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
-import type { DueTarget, RecentDelivery } from "../../targets.ts";
+import type { DueTarget, RecentDelivery } from "../../contract/targets.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { headsOf, scanKeys } from "../key_scan.ts";
 import { type Select, select, selectUnion } from "../select.ts";

@@ -1,5 +1,5 @@
-import type { Fence } from "../../settlement.ts";
-import type { GuardState } from "../../shared/guard.ts";
+import type { Fence } from "../../contract/settlement.ts";
+import type { GuardState } from "../../connection/guard.ts";
 import { OpenSavepoints } from "../connection/open_savepoints.ts";
 import { StatementTracker } from "../connection/statement_tracker.ts";
 import { isConnectionLoss, isFollowUpError } from "../drivers/errors.ts";

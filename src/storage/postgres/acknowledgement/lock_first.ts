@@ -1,5 +1,5 @@
-import type { Answer, FencedSettlement } from "../../settlement.ts";
-import { delayStartOf } from "../../shared/settle.ts";
+import type { Answer, FencedSettlement } from "../../contract/settlement.ts";
+import { delayStartOf } from "../../sql/settle.ts";
 import type { Joined, Statement } from "../drivers/client.ts";
 import { causeOf, codeOf } from "../drivers/errors.ts";
 import type { Held } from "../drivers/hold.ts";

@@ -6,10 +6,10 @@
  */
 import { sharedTimers } from "../../../util/shared_timer.ts";
 import { completesWithin } from "../../../util/timeout.ts";
-import type { Fence } from "../../settlement.ts";
-import { NoAnswer } from "../../shared/deadline.ts";
-import { isForgotten } from "../../shared/settle.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../../storage.ts";
+import type { Fence } from "../../contract/settlement.ts";
+import { NoAnswer } from "../../connection/deadline.ts";
+import { isForgotten } from "../../sql/settle.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../../contract/storage.ts";
 import type { Begun, Client, FirstStatement, Joined } from "../drivers/client.ts";
 import { type Held, hold } from "../drivers/hold.ts";
 import type { LockResult, ServerSession } from "../statements/acknowledge.ts";

@@ -1,7 +1,7 @@
 /** What the two strategies of an acknowledgement, `SuccessFirst` and `LockFirst`, have in common. */
 import { WorkFailed } from "../../../errors.ts";
-import type { Answer, Fence, FencedSettlement } from "../../settlement.ts";
-import { delayStartOf } from "../../shared/settle.ts";
+import type { Answer, Fence, FencedSettlement } from "../../contract/settlement.ts";
+import { delayStartOf } from "../../sql/settle.ts";
 import type { Connections } from "../connection/connections.ts";
 import type { Begun, Client, Joined, Run } from "../drivers/client.ts";
 import { causeOf, isConnectionLoss } from "../drivers/errors.ts";

@@ -1,5 +1,5 @@
-import type { Answer, FencedSettlement } from "../../settlement.ts";
-import { needsFreshTimestamp } from "../../shared/settle.ts";
+import type { Answer, FencedSettlement } from "../../contract/settlement.ts";
+import { needsFreshTimestamp } from "../../sql/settle.ts";
 import type { Joined } from "../drivers/client.ts";
 import { query, runOn } from "../statements/statement.ts";
 import {

@@ -8,7 +8,7 @@
  * as a shared work pool for everything, and never replaces or closes it.
  */
 import { logger } from "../../../util/log.ts";
-import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../shared/deadline.ts";
+import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../connection/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
 import type { Begun, Client, FirstStatement, Parameter, Row, Run, Session, Statement } from "../drivers/client.ts";
@@ -31,7 +31,7 @@ import {
   isPreparedElsewhere,
   isStartupOptionError,
 } from "../drivers/errors.ts";
-import { databaseError, translateFailure } from "../../shared/errors.ts";
+import { databaseError, translateFailure } from "../../connection/errors.ts";
 import { deferredClient } from "./deferred_client.ts";
 import { Failover } from "./failover.ts";
 import { LimitedClient } from "./limited_client.ts";
@@ -40,8 +40,8 @@ import { PrepareSetting } from "./prepare_setting.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { UrlSource } from "./url_source.ts";
-import { StandbyWatch } from "../../shared/standby_watch.ts";
-import { NO_STANDBY, type StandbyState } from "../../standby.ts";
+import { StandbyWatch } from "../../connection/standby_watch.ts";
+import { NO_STANDBY, type StandbyState } from "../../contract/standby.ts";
 import { inspectStandby, mayWrite, warnIfWaitCancelled } from "./standby.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */

@@ -1,6 +1,6 @@
 import { realSleep } from "../../../util/clock.ts";
 import { cancelTimer, releaseSharedTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
-import { NoAnswer } from "../../shared/deadline.ts";
+import { NoAnswer } from "../../connection/deadline.ts";
 import type { Begun, Client, FirstStatement, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
 import { causeOf } from "../drivers/errors.ts";
 

@@ -1,5 +1,5 @@
 import { isPromise } from "../../../util/realm.ts";
-import type { SavepointTracker } from "../../shared/guard.ts";
+import type { SavepointTracker } from "../../connection/guard.ts";
 import { settlesWithin } from "../drivers/timers.ts";
 
 /** How long the end of a transaction waits for unawaited savepoints. */

@@ -1,4 +1,4 @@
-import { NoAnswer } from "../../shared/deadline.ts";
+import { NoAnswer } from "../../connection/deadline.ts";
 import { SlotList } from "../../../util/slot_list.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 

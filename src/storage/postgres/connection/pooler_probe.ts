@@ -4,7 +4,7 @@
  * take turns to run it. If the pooler moves or shares their sessions without tracking, a turn fails, or shows it.
  */
 import { randomUUID } from "node:crypto";
-import { PING_TIMEOUT_MS, withDeadline } from "../../shared/deadline.ts";
+import { PING_TIMEOUT_MS, withDeadline } from "../../connection/deadline.ts";
 import type { Client, Statement } from "../drivers/client.ts";
 import { isConnectionLoss } from "../drivers/errors.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";

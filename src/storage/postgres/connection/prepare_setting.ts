@@ -6,7 +6,7 @@
  * behind a pooler that loses statements it could run the wrong one, so a probe comes first, even with `prepare: true`.
  */
 import { logger } from "../../../util/log.ts";
-import { PING_TIMEOUT_MS } from "../../shared/deadline.ts";
+import { PING_TIMEOUT_MS } from "../../connection/deadline.ts";
 import type { Client, Prepare } from "../drivers/client.ts";
 import { probePooler, type Verdict } from "./pooler_probe.ts";
 import { settlesWithin } from "../drivers/timers.ts";

@@ -6,9 +6,9 @@
  * prepared statements, whose cached plans would not be pinned.
  */
 import { realSleep } from "../../../util/clock.ts";
-import { NoAnswer, withDeadline } from "../../shared/deadline.ts";
-import { serverTimeoutOf } from "../../shared/driver_errors.ts";
-import { TRIM_INTERVAL_MS } from "../../shared/pool_trimmer.ts";
+import { NoAnswer, withDeadline } from "../../connection/deadline.ts";
+import { serverTimeoutOf } from "../../connection/driver_errors.ts";
+import { TRIM_INTERVAL_MS } from "../../connection/pool_trimmer.ts";
 import { SlotList } from "../../../util/slot_list.ts";
 import { flag, text } from "../../sql/columns.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";

@@ -2,7 +2,7 @@
 import { logger } from "../../../util/log.ts";
 import { THIS_PROCESS, warnOnce } from "../../../util/once.ts";
 import { flag, integer, text } from "../../sql/columns.ts";
-import { NO_STANDBY, type StandbyState } from "../../standby.ts";
+import { NO_STANDBY, type StandbyState } from "../../contract/standby.ts";
 import type { Run, Statement } from "../drivers/client.ts";
 import { isPostgresJsClient } from "../drivers/postgresjs/adapter.ts";
 import { isVersion4 } from "../drivers/postgresjs/versions.ts";

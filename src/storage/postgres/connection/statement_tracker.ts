@@ -1,5 +1,5 @@
-import { writeIn } from "../../shared/boundaries.ts";
-import type { StatementObserver } from "../../shared/guard.ts";
+import { writeIn } from "../../connection/boundaries.ts";
+import type { StatementObserver } from "../../connection/guard.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
 import { causeOf, isFollowUpError } from "../drivers/errors.ts";
 import { SessionTimeouts } from "./session_timeouts.ts";

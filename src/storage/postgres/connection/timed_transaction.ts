@@ -2,7 +2,7 @@
  * Client-side timeouts for a transaction, because drivers wait forever on a connection that has gone silent. `transact`
  * covers BEGIN, COMMIT and ROLLBACK, and `TimedTransaction` covers this library's statements in between.
  */
-import { CommitUnanswered, NoAnswer, withDeadline } from "../../shared/deadline.ts";
+import { CommitUnanswered, NoAnswer, withDeadline } from "../../connection/deadline.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 import type { Begun, Client, Joined, Parameter, Prepare, Row, Statement } from "../drivers/client.ts";
 import { isConnectionLoss } from "../drivers/errors.ts";

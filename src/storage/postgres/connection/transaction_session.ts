@@ -1,4 +1,4 @@
-import { type SessionGone, watchSession } from "../../shared/session_watch.ts";
+import { type SessionGone, watchSession } from "../../connection/session_watch.ts";
 import { flag, text } from "../../sql/columns.ts";
 import { optional } from "../../sql/statement.ts";
 import type { Parameter, Row, Run, Statement } from "../drivers/client.ts";

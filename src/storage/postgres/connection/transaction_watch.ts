@@ -10,7 +10,7 @@
  */
 import type { EventEmitter } from "node:events";
 import { isPromise } from "../../../util/realm.ts";
-import { boundariesIn } from "../../shared/boundaries.ts";
+import { boundariesIn } from "../../connection/boundaries.ts";
 import { isPgliteTransaction } from "../drivers/pglite.ts";
 import { checkPgClient, checkQuery, fieldKey } from "../drivers/private_members.ts";
 

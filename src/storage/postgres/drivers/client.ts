@@ -1,5 +1,5 @@
 /** The interfaces that each driver adapter in this folder implements. */
-import type { TrimmablePool } from "../../shared/pool_trimmer.ts";
+import type { TrimmablePool } from "../../connection/pool_trimmer.ts";
 
 /** SQL text, and the name to prepare it under. */
 export interface Statement {

@@ -1,6 +1,6 @@
 /** Chooses the adapter for a client or transaction. Drivers are recognised by their methods, so none is imported. */
-import { OTHER_ORMS } from "../../shared/orm_advice.ts";
-import { QueryHandle } from "../../shared/query_handle.ts";
+import { OTHER_ORMS } from "../../connection/orm_advice.ts";
+import { QueryHandle } from "../../connection/query_handle.ts";
 import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql } from "./bun_sql.ts";
 import type { Client, Joined, Setup } from "./client.ts";
 import { joinOrm } from "./orm.ts";

@@ -2,10 +2,10 @@
 import { DatabaseUnreachable } from "../../../errors.ts";
 import type { FailureCause } from "../../../util/failure_policy.ts";
 import { isError, isInstance } from "../../../util/realm.ts";
-import { type DatabaseFailure, leavesNoConnection } from "../../shared/errors.ts";
+import { type DatabaseFailure, leavesNoConnection } from "../../connection/errors.ts";
 import { proxyFailureOf } from "./proxy_errors.ts";
-import { SessionGone } from "../../shared/session_watch.ts";
-import { isFatal } from "../../shared/driver_errors.ts";
+import { SessionGone } from "../../connection/session_watch.ts";
+import { isFatal } from "../../connection/driver_errors.ts";
 
 /**
  * SQLSTATEs from the manual's appendix "PostgreSQL Error Codes", then the codes of sockets, postgres.js and

@@ -1,5 +1,5 @@
 /** Makes the pools that a storage owns close the connections that they no longer need. */
-import { canTrim, PoolTrimmer, TRIM_INTERVAL_MS } from "../../shared/pool_trimmer.ts";
+import { canTrim, PoolTrimmer, TRIM_INTERVAL_MS } from "../../connection/pool_trimmer.ts";
 import { type BunSqlClient, isBunSql } from "./bun_sql.ts";
 import type { Client, DriverPool } from "./client.ts";
 import { causeOf } from "./errors.ts";

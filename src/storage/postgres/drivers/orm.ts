@@ -1,4 +1,4 @@
-import type { QueryHandle } from "../../shared/query_handle.ts";
+import type { QueryHandle } from "../../connection/query_handle.ts";
 import { type Joined, type Parameter, rollbackTo, type Row } from "./client.ts";
 
 /** The last statement queued on each transaction. ORMs do not promise to send concurrent statements in order. */

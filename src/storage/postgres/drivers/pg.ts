@@ -2,7 +2,7 @@
  * The adapter for `pg` (node-postgres), and for Neon's pool, which has the same interface. The driver has no
  * transaction API, so this file checks connections out of the pool and sends BEGIN, COMMIT and savepoints itself.
  */
-import { withDeadline } from "../../shared/deadline.ts";
+import { withDeadline } from "../../connection/deadline.ts";
 import { isAborted, mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted, withLiterals } from "../identifiers.ts";
 import { settlesWithin } from "./timers.ts";
@@ -20,7 +20,7 @@ import {
   withoutSecret,
 } from "./client.ts";
 import { checkPgClient, checkPgPool } from "./private_members.ts";
-import { isStaleStatement } from "../../shared/driver_errors.ts";
+import { isStaleStatement } from "../../connection/driver_errors.ts";
 import { withStartupOptions } from "./startup_options.ts";
 import { acceptSimulatedTransaction } from "../../../util/simulated_transactions.ts";
 

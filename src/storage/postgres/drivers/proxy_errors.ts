@@ -3,7 +3,7 @@
  * Supavisor and Neon send XX000. Their messages are never translated, so those are matched instead.
  */
 import type { FailureCause } from "../../../util/failure_policy.ts";
-import type { DatabaseFailure } from "../../shared/errors.ts";
+import type { DatabaseFailure } from "../../connection/errors.ts";
 
 /** The first match decides. A request that meets `connectionLimit` is sent again, so it must not have run. */
 type CausesByMessage = readonly (readonly [FailureCause, RegExp])[];

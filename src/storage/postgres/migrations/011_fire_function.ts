@@ -5,7 +5,7 @@ const NAME = "$name_and_argument_types_of_the_function_that_fires_events_in_sql$
 
 /**
  * Migration 11: the function `fire`. It writes the event, suppressed, and one delivery to `sqlIntake()`, which does what
- * needs the declarations. The constants are those of `storage/intake.ts`.
+ * needs the declarations. The constants are those of `storage/contract/intake.ts`.
  *
  * - One polymorphic function: overloads for `json` and `jsonb` would make a literal ambiguous, and need a grant each.
  *   Other types are rejected, because a cast that the caller defined would run with the owner's privileges.

@@ -1,6 +1,6 @@
 import { realSleep } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
-import type { Migration } from "../../storage.ts";
+import type { Migration } from "../../contract/storage.ts";
 import type { Run } from "../drivers/client.ts";
 import { codeOf } from "../drivers/errors.ts";
 import { quoted } from "../identifiers.ts";

@@ -1,4 +1,4 @@
-import type { Migration } from "../../storage.ts";
+import type { Migration } from "../../contract/storage.ts";
 import { digest, quoted } from "../identifiers.ts";
 import { TABLES } from "./001_tables.ts";
 import { ORDERED } from "./002_ordered.ts";

@@ -1,6 +1,6 @@
 import { MigrationsDiffer } from "../../../errors.ts";
 import { logger } from "../../../util/log.ts";
-import { MIGRATION_DEADLINE_MS, withDeadline } from "../../shared/deadline.ts";
+import { MIGRATION_DEADLINE_MS, withDeadline } from "../../connection/deadline.ts";
 import {
   type AppliedMigration,
   type ExistingSchema,
@@ -14,8 +14,8 @@ import {
   requireOwnRecords,
   retryWhileLocked,
   tableOfMigration,
-} from "../../shared/migrations.ts";
-import type { Migration } from "../../storage.ts";
+} from "../../sql/migrations.ts";
+import type { Migration } from "../../contract/storage.ts";
 import { type Connections, sessionOf } from "../connection/connections.ts";
 import type { Joined, Run, Session, Statement } from "../drivers/client.ts";
 import { codeOf, isMissingSchema } from "../drivers/errors.ts";

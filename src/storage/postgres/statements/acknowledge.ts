@@ -10,7 +10,7 @@
  * Either way, the first statement checks the fence and locks the row until the transaction ends. If another relay has
  * claimed the row, the work never starts. Once the row is locked, claims skip it even after its lease has expired.
  */
-import type { Fence } from "../../settlement.ts";
+import type { Fence } from "../../contract/settlement.ts";
 import { type Column, type ColumnsOf, flag, integer, nullable, text } from "../../sql/columns.ts";
 import type { NoColumns, ParameterSql } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";

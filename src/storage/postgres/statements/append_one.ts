@@ -12,9 +12,9 @@
  * select 1 where false
  * ```
  */
-import type { NewDelivery, NewEvent } from "../../records.ts";
-import { JSON_DELIVERIES, type OneEvent, optionalColumnsOf } from "../../shared/one_event.ts";
-import type { Now } from "../../sql/queries/query.ts";
+import type { NewDelivery, NewEvent } from "../../contract/records.ts";
+import { JSON_DELIVERIES, type OneEvent, optionalColumnsOf } from "../../sql/one_event.ts";
+import type { Now } from "../../sql/backend_queries/query.ts";
 import { optional, type ParameterSql } from "../../sql/statement.ts";
 import { digestOf, dueTimeOf, NEW_DELIVERIES, newDeliveriesIn } from "./fragments/deliveries.ts";
 import { isInMarkedTransaction, MARK } from "./fragments/session.ts";

@@ -5,7 +5,7 @@
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
 import { instant, integer, json, text } from "../../sql/columns.ts";
-import type { List } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";

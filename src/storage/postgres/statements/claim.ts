@@ -11,7 +11,7 @@
  * it has, Postgres rechecks the second's conditions on the new row version, whose lease is live. That is at READ
  * COMMITTED; at a stricter level the second claim would fail instead.
  */
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { variants } from "../../sql/statement.ts";
 import { claimable, type Due, dueBy, firstRowsOfEach, isDue, oldestClaimable } from "./claim_candidates.ts";
 import { claimColumns, eventOf, eventOncePerClaim } from "./fragments/claimed.ts";

@@ -19,7 +19,7 @@
  * deliveries of a busy key would save statements, but one failure would force the relay to release the rest.
  * `hand_over.ts` and `claim_followers.ts` also lease ordered deliveries, and say why they need no turn.
  */
-import type { ClaimedInOrder } from "../../ordered.ts";
+import type { ClaimedInOrder } from "../../contract/ordered.ts";
 import type { ScannedKey } from "../../sql/targets.ts";
 import { hasNoLiveLease, LEASES } from "./fragments/leases.ts";
 import {

@@ -1,5 +1,5 @@
 /** The statement that finds the cleanup steps that may have work; see `sql/cleanup.ts`. */
-import { ERASURE_MARKS } from "../../shared/erased.ts";
+import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { type Probe, type Probes, selectStepsWithWork } from "../../sql/cleanup.ts";
 import { text } from "../../sql/columns.ts";
 import { readableState } from "./fragments/pauses.ts";

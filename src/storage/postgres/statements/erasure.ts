@@ -3,13 +3,13 @@
  *
  * An event is erased in two steps. `eraseEvents` marks it and clears its data and that of its deliveries, but skips
  * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
- * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `shared/erased.ts`.
+ * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `contract/erased.ts`.
  */
-import type { MessageReference } from "../../erasure.ts";
-import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../shared/erased.ts";
+import type { MessageReference } from "../../contract/erasure.ts";
+import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../contract/erased.ts";
 import { countIf, flag, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { List } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { expiryOf } from "./fragments/retention.ts";

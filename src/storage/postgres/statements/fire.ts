@@ -2,8 +2,8 @@
  * The statements that write events and their deliveries. They run in the application's transaction, so a relay sees a
  * delivery only once the change that it describes has committed.
  */
-import type { NewEvent } from "../../records.ts";
-import type { OneEvent } from "../../shared/one_event.ts";
+import type { NewEvent } from "../../contract/records.ts";
+import type { OneEvent } from "../../sql/one_event.ts";
 import { flag, nullable, text } from "../../sql/columns.ts";
 import { variants } from "../../sql/statement.ts";
 import { stampOrNull } from "../timestamps.ts";

@@ -5,8 +5,8 @@
  * Unlike other ordered claims, it takes no turn. Say it hands a key from delivery 7 to delivery 8. A concurrent claim
  * sees either 7 as started, before the commit, or 8, after it. So it never finds the key free for a third delivery.
  */
-import type { FencedSettlement } from "../../settlement.ts";
-import { isForgotten } from "../../shared/settle.ts";
+import type { FencedSettlement } from "../../contract/settlement.ts";
+import { isForgotten } from "../../sql/settle.ts";
 import { stamp } from "../timestamps.ts";
 import { eventOf } from "./fragments/claimed.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";

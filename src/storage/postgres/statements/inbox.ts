@@ -1,5 +1,5 @@
 /**
- * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
+ * The statements with which a consumer processes messages. `storage/contract/inbox.ts` describes the statuses.
  *
  * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
  * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
@@ -9,14 +9,14 @@
  * `settleMessage`. See `fragments/leases.ts` for leases and fences, and `fragments/planner.ts` for the idioms.
  */
 import { Buffer } from "node:buffer";
-import type { NewFailure } from "../../failures.ts";
-import type { KeptMessage } from "../../inbox.ts";
-import type { Fence } from "../../settlement.ts";
-import { IDLE_LIMIT_MS } from "../../shared/deadline.ts";
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import type { NewFailure } from "../../contract/failures.ts";
+import type { KeptMessage } from "../../contract/inbox.ts";
+import type { Fence } from "../../contract/settlement.ts";
+import { IDLE_LIMIT_MS } from "../../connection/deadline.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { flag, instant, mapped, nullable, text } from "../../sql/columns.ts";
 import { claimedMessageColumns } from "../../sql/message_columns.ts";
-import type { List } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";
 import { appendFailure, firstFailure } from "./failures.ts";

@@ -7,8 +7,8 @@
  * claimed instead.
  */
 import { epochMs, integer, json, text } from "../../sql/columns.ts";
-import type { List } from "../../sql/queries/query.ts";
-import type { SlotHolder, Starts, TargetLimitWrites } from "../../sql/queries/relay.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
+import type { SlotHolder, Starts, TargetLimitWrites } from "../../sql/backend_queries/relay.ts";
 import { isNullWithoutIndex } from "./fragments/planner.ts";
 import { tryLockKey } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";

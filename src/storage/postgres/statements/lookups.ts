@@ -1,6 +1,6 @@
 /** The statements with which an operator looks up events and ids. They lock nothing. */
 import { eventColumns, text } from "../../sql/columns.ts";
-import type { List } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";

@@ -1,5 +1,5 @@
 /** The statements with which `../migrations/` coordinates and records migrations. */
-import { perMigrationTable } from "../../shared/migrations.ts";
+import { perMigrationTable } from "../../sql/migrations.ts";
 import { flag, integer, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
 import { prepared, statement } from "./statement.ts";

@@ -5,7 +5,7 @@
  * reporting it as due would make the relay spin. The reads of waits therefore try to lock a lapsed delivery, and skip
  * it if they cannot. FOR SHARE is the weakest lock that conflicts with the receiver's. They lock nothing else.
  */
-import type { OrderedReceiver } from "../../ordered.ts";
+import type { OrderedReceiver } from "../../contract/ordered.ts";
 import { type Column, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
 import { CURSORS, cursorsIn } from "./fragments/cursors.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";

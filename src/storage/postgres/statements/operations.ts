@@ -1,5 +1,5 @@
 /** The statements with which an operator requeues, retries, cancels or dismisses deliveries. */
-import type { RetryableRecord } from "../../operations.ts";
+import type { RetryableRecord } from "../../contract/operations.ts";
 import { nullable, text } from "../../sql/columns.ts";
 import { stamp } from "../timestamps.ts";
 import { isIntact, resetToPending } from "./fragments/deliveries.ts";

@@ -6,7 +6,7 @@
  * server's types cannot send arrays.
  */
 import type { Instant } from "../../../util/instant.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Parameter } from "../drivers/client.ts";
 import { stamp, stampOrNull } from "../timestamps.ts";

@@ -4,10 +4,10 @@
  * `prunable` finds candidates without locking them. Then, in one transaction, `lockPrunable` locks the chosen events,
  * and `prune` or `prunePart` checks their deliveries again and deletes.
  */
-import type { PruneArm } from "../../operations.ts";
+import type { PruneArm } from "../../contract/operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
-import type { List } from "../../sql/queries/query.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { isIntact } from "./fragments/deliveries.ts";
 import {

@@ -1,8 +1,8 @@
 /** Postgres's statements for `OutboxQueries`, which says what each is for. `releaseUnknown` is in `settle.ts`. */
-import { type Declaration, keepsItsTime } from "../../applications.ts";
-import { INTAKE_KEY } from "../../intake.ts";
+import { type Declaration, keepsItsTime } from "../../contract/applications.ts";
+import { INTAKE_KEY } from "../../contract/intake.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
-import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
 import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
 import * as parameter from "./parameter.ts";

@@ -5,7 +5,7 @@
  * A transaction first locks the events, and writes their deliveries in a second statement. That statement's snapshot
  * includes whatever the previous holder of the locks committed, so two replays cannot both add one delivery.
  */
-import type { AcceptedEvent } from "../../intake.ts";
+import type { AcceptedEvent } from "../../contract/intake.ts";
 import { countIf, integer, text } from "../../sql/columns.ts";
 import {
   digestOf,

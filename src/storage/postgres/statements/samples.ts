@@ -1,9 +1,9 @@
 /** The dashboard's summaries. They lock nothing, and run under the planner settings that `routes.ts` gives them. */
-import type { QueueSample } from "../../samples.ts";
+import type { QueueSample } from "../../contract/samples.ts";
 import { epochMs, integer, json, nullable, text } from "../../sql/columns.ts";
-import type { DeliveryCount } from "../../sql/queries/samples.ts";
+import type { DeliveryCount } from "../../sql/backend_queries/samples.ts";
 import { optional } from "../../sql/statement.ts";
-import type { Status } from "../../states.ts";
+import type { Status } from "../../contract/states.ts";
 import { receiversWith } from "./fragments/deliveries.ts";
 import { isRunning } from "./fragments/leases.ts";
 import * as parameter from "./parameter.ts";

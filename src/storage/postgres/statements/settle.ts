@@ -9,11 +9,11 @@
  * A success deletes its row, which keeps `deliveries` small. The row is copied to `history`, unless the success is
  * "forgotten" because the settings keep no record of it. Any other outcome updates the row and clears its lease.
  */
-import type { Answer, Fence, FencedSettlement } from "../../settlement.ts";
-import { byClaim, columnsOf, isForgotten } from "../../shared/settle.ts";
+import type { Answer, Fence, FencedSettlement } from "../../contract/settlement.ts";
+import { byClaim, columnsOf, isForgotten } from "../../sql/settle.ts";
 import { flag, text } from "../../sql/columns.ts";
 import type { ParameterSql } from "../../sql/statement.ts";
-import type { Renewal } from "../../storage.ts";
+import type { Renewal } from "../../contract/storage.ts";
 import { stamp, stampOrNull } from "../timestamps.ts";
 import { appendFailure } from "./failures.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";

@@ -1,6 +1,6 @@
 /** Builds and runs Postgres statements with named parameters and result columns; see `sql/statement.ts`. */
 import { type Column, rowDecoder } from "../../sql/columns.ts";
-import type { Queries, QueryName } from "../../sql/queries/all.ts";
+import type { Queries, QueryName } from "../../sql/backend_queries/all.ts";
 import type { Steps } from "../../sql/runner.ts";
 import {
   type NoArguments,

@@ -3,7 +3,7 @@
  * key, and the regular prune, which starts from events, would never delete it. `StrandedDeliveryQueries` explains the
  * paging.
  */
-import { DELETED_REASON } from "../../shared/erased.ts";
+import { DELETED_REASON } from "../../contract/erased.ts";
 import { flag, integer, text } from "../../sql/columns.ts";
 import { ERASURE_ROWS } from "../../sql/erasure.ts";
 import { cancelWithReason } from "./erasure.ts";

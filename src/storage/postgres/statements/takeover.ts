@@ -4,7 +4,7 @@
  * record its outcome or renew the lease. If it does neither, the statement here replaces the fence.
  */
 import type { Instant } from "../../../util/instant.ts";
-import type { Fence } from "../../settlement.ts";
+import type { Fence } from "../../contract/settlement.ts";
 import { text } from "../../sql/columns.ts";
 import { stamp } from "../timestamps.ts";
 import { fenceJson } from "./fragments/leases.ts";

@@ -3,7 +3,7 @@
  * quickly, and `sweepTargets` visits every target in turn to find the rest. They lock nothing; a claim follows them.
  */
 import { flag, instant, integer, nullable, text } from "../../sql/columns.ts";
-import type { WatchedReceiver } from "../../sql/queries/relay.ts";
+import type { WatchedReceiver } from "../../sql/backend_queries/relay.ts";
 import { variants } from "../../sql/statement.ts";
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { literal } from "../identifiers.ts";

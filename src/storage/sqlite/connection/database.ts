@@ -5,10 +5,10 @@ import { failureCauseOf } from "../../../util/failure_policy.ts";
 import { logger } from "../../../util/log.ts";
 import { yieldIfDue } from "../../../util/event_loop.ts";
 import { completesWithin, withTimeout } from "../../../util/timeout.ts";
-import { NoAnswer, RENEWAL_HEAD_START_MS } from "../../shared/deadline.ts";
-import { ownClaims } from "../../shared/claimed.ts";
-import { type AppliedMigration, type MigrationTable, readPending } from "../../shared/migrations.ts";
-import type { Migration, Renewal } from "../../storage.ts";
+import { NoAnswer, RENEWAL_HEAD_START_MS } from "../../connection/deadline.ts";
+import { ownClaims } from "../../sql/claimed.ts";
+import { type AppliedMigration, type MigrationTable, readPending } from "../../sql/migrations.ts";
+import type { Migration, Renewal } from "../../contract/storage.ts";
 import type {
   BegunTransaction,
   DatabaseLocation,

@@ -1,6 +1,6 @@
-import type { Renewal } from "../../storage.ts";
-import type { Fence } from "../../settlement.ts";
-import { claimKey } from "../../shared/settle.ts";
+import type { Renewal } from "../../contract/storage.ts";
+import type { Fence } from "../../contract/settlement.ts";
+import { claimKey } from "../../sql/settle.ts";
 import { realTimers } from "../../../util/clock.ts";
 
 /**

@@ -1,5 +1,5 @@
 // deno-lint-ignore-file require-await -- the driver is synchronous, and its errors must become rejections
-import { type GuardState, inspect } from "../../shared/guard.ts";
+import { type GuardState, inspect } from "../../connection/guard.ts";
 import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts";
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";

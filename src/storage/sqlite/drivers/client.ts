@@ -1,5 +1,5 @@
 /** The interface between this backend and a SQLite driver. */
-import type { GuardState } from "../../shared/guard.ts";
+import type { GuardState } from "../../connection/guard.ts";
 
 /** A parameter value. Integers are bigints, because a number would be bound as a float. */
 export type Value = string | bigint | null;

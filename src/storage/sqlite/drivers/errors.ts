@@ -2,8 +2,8 @@
 import { DatabaseUnreachable, MigrationsMissing, OutcomeUnknown } from "../../../errors.ts";
 import { blameFor, type FailureCause, withFailureCause } from "../../../util/failure_policy.ts";
 import { isError } from "../../../util/realm.ts";
-import type { Migration } from "../../storage.ts";
-import { type DatabaseFailure, translateFailure, unavailable } from "../../shared/errors.ts";
+import type { Migration } from "../../contract/storage.ts";
+import { type DatabaseFailure, translateFailure, unavailable } from "../../connection/errors.ts";
 import type { DatabaseLocation } from "./client.ts";
 import { isTursoError, isTursoStreamLost } from "./turso_serverless.ts";
 

@@ -1,5 +1,5 @@
 // `@libsql/client` is typed structurally, so that it is not a dependency.
-import { MISSING_DRIZZLE_CLIENT } from "../../shared/orm_advice.ts";
+import { MISSING_DRIZZLE_CLIENT } from "../../connection/orm_advice.ts";
 
 /** The members of a `@libsql/client` result that the storage uses. */
 export interface LibsqlResult {

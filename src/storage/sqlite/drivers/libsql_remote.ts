@@ -7,7 +7,7 @@
  *
  * It also drives Turso's serverless client; `turso_serverless.ts` lists the differences.
  */
-import { MIGRATION_DEADLINE_MS, NoAnswer, SLOW_STATEMENT_FACTOR } from "../../shared/deadline.ts";
+import { MIGRATION_DEADLINE_MS, NoAnswer, SLOW_STATEMENT_FACTOR } from "../../connection/deadline.ts";
 import { isExpired, isReplyTooLarge, messageOf, transactionEnded } from "./errors.ts";
 import type {
   BegunTransaction,

@@ -1,4 +1,4 @@
-import { DEADLINE_MS, NoAnswer, withDeadline } from "../../shared/deadline.ts";
+import { DEADLINE_MS, NoAnswer, withDeadline } from "../../connection/deadline.ts";
 
 /** Options of the remote driver. */
 export interface RemoteSessionsOptions<Client> {

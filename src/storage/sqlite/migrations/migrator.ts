@@ -8,8 +8,8 @@ import {
   readPending,
   requireOwnRecords,
   tableOfMigration,
-} from "../../shared/migrations.ts";
-import type { Migration } from "../../storage.ts";
+} from "../../sql/migrations.ts";
+import type { Migration } from "../../contract/storage.ts";
 import type { Names } from "../identifiers.ts";
 import { tables } from "./001_tables.ts";
 import { ordered } from "./002_ordered.ts";

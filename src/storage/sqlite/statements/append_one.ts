@@ -9,9 +9,9 @@
  * values (...), (...);
  * ```
  */
-import type { NewDelivery, NewEvent } from "../../records.ts";
-import { type OneEvent, optionalColumnsOf } from "../../shared/one_event.ts";
-import type { Now } from "../../sql/queries/query.ts";
+import type { NewDelivery, NewEvent } from "../../contract/records.ts";
+import { type OneEvent, optionalColumnsOf } from "../../sql/one_event.ts";
+import type { Now } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import { CLOCK } from "./fragments/time.ts";
 import * as parameter from "./parameter.ts";

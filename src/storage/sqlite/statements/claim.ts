@@ -6,12 +6,12 @@
  * the same row, the second one's lease sees the first one's, and skips the row.
  */
 import type { Instant } from "../../../util/instant.ts";
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { type ColumnsOf, instant, integer } from "../../sql/columns.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import { type ParameterSql, variants } from "../../sql/statement.ts";
-import type { ClaimedReceiver } from "../../storage.ts";
-import type { TargetQuota } from "../../targets.ts";
+import type { ClaimedReceiver } from "../../contract/storage.ts";
+import type { TargetQuota } from "../../contract/targets.ts";
 import {
   leasedColumns,
   type LeasedDelivery,

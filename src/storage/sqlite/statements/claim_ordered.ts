@@ -11,9 +11,9 @@
  * lookups for each. The next search continues where this one stopped. So that a busy key need not wait for its turn,
  * the caller can pass _hinted_ keys, which are checked first.
  */
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { type ColumnsOf, integer, nullable, text } from "../../sql/columns.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
 import {
   leasedColumns,

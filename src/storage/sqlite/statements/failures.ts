@@ -1,6 +1,6 @@
 /** Writes and reads attempt histories. A row's `failures` column is a JSON array of `FailureRecord`s, oldest first. */
-import type { FailureRecord } from "../../failures.ts";
-import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../shared/settle.ts";
+import type { FailureRecord } from "../../contract/failures.ts";
+import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../sql/settle.ts";
 import { type Column, largeText, mapped, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";

@@ -2,8 +2,8 @@
  * The statements that store events and their deliveries. They run in a write transaction, which locks the whole file.
  * So deliveries get their ids in commit order, which ordered delivery relies on.
  */
-import type { NewEvent } from "../../records.ts";
-import type { OneEvent } from "../../shared/one_event.ts";
+import type { NewEvent } from "../../contract/records.ts";
+import type { OneEvent } from "../../sql/one_event.ts";
 import { nullable, text } from "../../sql/columns.ts";
 import { optional, variants } from "../../sql/statement.ts";
 import { appendOne } from "./append_one.ts";

@@ -1,5 +1,5 @@
 /**
- * The statements with which a consumer processes messages. `storage/inbox.ts` describes the statuses.
+ * The statements with which a consumer processes messages. `storage/contract/inbox.ts` describes the statuses.
  *
  * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
  * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
@@ -9,9 +9,9 @@
  * `settleMessage`. No statement locks rows, because a writer locks the whole file; see `fragments/leases.ts`.
  */
 import { Buffer } from "node:buffer";
-import type { NewFailure } from "../../failures.ts";
-import type { InboxMessage, KeptMessage } from "../../inbox.ts";
-import { REQUIRE_FAILURES_COLUMN } from "../../shared/settle.ts";
+import type { NewFailure } from "../../contract/failures.ts";
+import type { InboxMessage, KeptMessage } from "../../contract/inbox.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { instant, integer, nullable, text } from "../../sql/columns.ts";
 import { claimedMessageColumns } from "../../sql/message_columns.ts";
 import { optional, type ParameterSql } from "../../sql/statement.ts";

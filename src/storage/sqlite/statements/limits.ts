@@ -7,8 +7,8 @@
  * claimed.
  */
 import { epochMs, integer, json, text } from "../../sql/columns.ts";
-import type { List } from "../../sql/queries/query.ts";
-import type { SlotHolder, Starts, TargetLimitWrites } from "../../sql/queries/relay.ts";
+import type { List } from "../../sql/backend_queries/query.ts";
+import type { SlotHolder, Starts, TargetLimitWrites } from "../../sql/backend_queries/relay.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";

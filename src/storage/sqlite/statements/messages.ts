@@ -1,6 +1,6 @@
 /** The statements with which operators and maintenance look after the inbox. Consumers' own are in `inbox.ts`. */
 import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
-import type { TopicVersions } from "../../sql/queries/inbox.ts";
+import type { TopicVersions } from "../../sql/backend_queries/inbox.ts";
 import type { ParameterSql } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";

@@ -1,4 +1,4 @@
-import { perMigrationTable } from "../../shared/migrations.ts";
+import { perMigrationTable } from "../../sql/migrations.ts";
 import { integer, text } from "../../sql/columns.ts";
 import type { Names } from "../identifiers.ts";
 import { CLOCK } from "./fragments/time.ts";

@@ -1,6 +1,6 @@
 /** The statements with which an operator requeues, retries, cancels or dismisses deliveries, under the write lock. */
-import type { RetryableRecord } from "../../operations.ts";
-import { idCursor } from "../../shared/keys.ts";
+import type { RetryableRecord } from "../../contract/operations.ts";
+import { idCursor } from "../../contract/keys.ts";
 import { text } from "../../sql/columns.ts";
 import { isIntact, resetToPending } from "./fragments/deliveries.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";

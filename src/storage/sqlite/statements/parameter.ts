@@ -1,7 +1,7 @@
 /** The types of SQLite statements' parameters. Times and durations are integers of microseconds. */
 import type { Instant } from "../../../util/instant.ts";
-import { isDeliveryId } from "../../shared/keys.ts";
-import type { List, Now } from "../../sql/queries/query.ts";
+import { isDeliveryId } from "../../contract/keys.ts";
+import type { List, Now } from "../../sql/backend_queries/query.ts";
 import type { ParameterType } from "../../sql/statement.ts";
 import type { Value } from "../drivers/client.ts";
 import { CLOCK, microseconds } from "./fragments/time.ts";

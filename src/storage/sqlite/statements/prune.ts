@@ -5,7 +5,7 @@
  * `rememberPruned`, and then either `pruneDeliveries` and `prune`, or for an oversized event `prunePart` and
  * `beginPrune`.
  */
-import type { PruneArm } from "../../operations.ts";
+import type { PruneArm } from "../../contract/operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
 import { optional } from "../../sql/statement.ts";

@@ -1,7 +1,7 @@
 /** SQLite's statements for `OutboxQueries`, which says what each is for. */
-import { type Declaration, keepsItsTime } from "../../applications.ts";
+import { type Declaration, keepsItsTime } from "../../contract/applications.ts";
 import { eventColumns, text } from "../../sql/columns.ts";
-import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/queries/outbox.ts";
+import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";

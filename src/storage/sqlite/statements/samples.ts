@@ -4,11 +4,11 @@
  * SQLite has no lateral join, and a correlated subquery returns one value. So a subquery with several aggregates
  * returns a JSON object, in a CTE that is `materialized` so that the subquery does not run again for each field.
  */
-import type { QueueSample } from "../../samples.ts";
+import type { QueueSample } from "../../contract/samples.ts";
 import { epochMs, integer, json, nullable, text } from "../../sql/columns.ts";
-import type { DeliveryCount } from "../../sql/queries/samples.ts";
+import type { DeliveryCount } from "../../sql/backend_queries/samples.ts";
 import { optional } from "../../sql/statement.ts";
-import type { Status } from "../../states.ts";
+import type { Status } from "../../contract/states.ts";
 import { HAS_ENDED } from "./fragments/deliveries.ts";
 import { isRunning } from "./fragments/leases.ts";
 import { receiversWith } from "./fragments/receivers.ts";

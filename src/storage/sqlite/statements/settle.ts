@@ -5,10 +5,10 @@
  * `not indexed` still allows lookups by id, and leaves the planner no other choice. It cannot see how short a JSON list
  * is, and might otherwise read the whole index of owed rows.
  */
-import type { Fence, FencedSettlement } from "../../settlement.ts";
-import { type ClaimedTogether, columnsOf, failureJson, type SettlementColumns } from "../../shared/settle.ts";
+import type { Fence, FencedSettlement } from "../../contract/settlement.ts";
+import { type ClaimedTogether, columnsOf, failureJson, type SettlementColumns } from "../../sql/settle.ts";
 import { instant, json, nullable, text } from "../../sql/columns.ts";
-import type { Renewal } from "../../storage.ts";
+import type { Renewal } from "../../contract/storage.ts";
 import { appendFailure } from "./failures.ts";
 import { FENCE_PARAMETERS, FENCES, hasFence, isHeld, isHeldByClaim, isParked } from "./fragments/leases.ts";
 import { CLOCK, microseconds } from "./fragments/time.ts";

@@ -5,7 +5,7 @@
  * nothing above 2^53 is rounded. Large columns are sent beside it, which saves escaping them.
  */
 import { type Column, instantFromMicros, rowDecoder } from "../../sql/columns.ts";
-import type { Queries, QueryName } from "../../sql/queries/all.ts";
+import type { Queries, QueryName } from "../../sql/backend_queries/all.ts";
 import type { Steps } from "../../sql/runner.ts";
 import {
   type NoArguments,

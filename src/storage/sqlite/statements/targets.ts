@@ -5,7 +5,7 @@
  * SQLite has no lateral join. So a correlated subquery finds ids in an index, and `cross join` then reads those rows.
  */
 import { flag, instant, integer, nullable, text } from "../../sql/columns.ts";
-import type { WatchedReceiver } from "../../sql/queries/relay.ts";
+import type { WatchedReceiver } from "../../sql/backend_queries/relay.ts";
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import { isDue } from "./fragments/due.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { Settings } from "../../../../src/declaration/settings.ts";
 import type { ReceiverOptions } from "../../../../src/declaration/receiver_options.ts";
 import { Attempt, retryContextOf } from "../../../../src/delivery/attempt/attempt.ts";
-import type { ClaimedDelivery } from "../../../../src/storage/records.ts";
+import type { ClaimedDelivery } from "../../../../src/storage/contract/records.ts";
 import { claimed, coreOf } from "../given.ts";
 
 function given(row: Partial<ClaimedDelivery>, settings: Settings = {}, options: ReceiverOptions = {}) {

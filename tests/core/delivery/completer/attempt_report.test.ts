@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Attempt } from "../../../../src/delivery/attempt/attempt.ts";
 import type { Outcome } from "../../../../src/retry/outcome.ts";
 import { reportOf } from "../../../../src/delivery/completer/attempt_report.ts";
-import type { Answer, Settlement } from "../../../../src/storage/settlement.ts";
+import type { Answer, Settlement } from "../../../../src/storage/contract/settlement.ts";
 import { claimed, contextOf, coreOf } from "../given.ts";
 
 function attempt(outcome: Outcome, settlement: Settlement | null, answer?: Answer): Attempt {

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { DurableContext } from "../../../../src/delivery/executor/context.ts";
 import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
-import type { Acknowledgement, Storage } from "../../../../src/storage/storage.ts";
+import type { Acknowledgement, Storage } from "../../../../src/storage/contract/storage.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
 import { turn } from "../../../support/wait_for.ts";
 import { VirtualTime } from "../../../support/virtual_time.ts";

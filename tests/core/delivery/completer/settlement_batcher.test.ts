@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SettlementBatcher } from "../../../../src/delivery/completer/settlement_batcher.ts";
-import type { Answer, Fence, Settlement } from "../../../../src/storage/settlement.ts";
+import type { Answer, Fence, Settlement } from "../../../../src/storage/contract/settlement.ts";
 import { WriteOutage } from "../../../../src/util/write_outage.ts";
 import { turn } from "../../../support/wait_for.ts";
 

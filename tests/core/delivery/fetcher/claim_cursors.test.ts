@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ClaimCursors } from "../../../../src/delivery/fetcher/claim_cursors.ts";
-import type { ClaimedDelivery } from "../../../../src/storage/records.ts";
+import type { ClaimedDelivery } from "../../../../src/storage/contract/records.ts";
 
 const now = 1_700_000_000_000_000n;
 const second = 1_000_000n;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Transaction, TransactionMode } from "@libsql/client";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { DatabaseUnreachable } from "../../../../src/errors.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient, type Transaction } from "@libsql/client";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { takeTime } from "../../../support/wait_for.ts";

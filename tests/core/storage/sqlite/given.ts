@@ -1,8 +1,8 @@
 import { type Client, createClient } from "@libsql/client";
 import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
-import type { KeptMessage } from "../../../../src/storage/inbox.ts";
-import type { ClaimedDelivery } from "../../../../src/storage/records.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { KeptMessage } from "../../../../src/storage/contract/inbox.ts";
+import type { ClaimedDelivery } from "../../../../src/storage/contract/records.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { aDelivery, anEvent, range } from "../../../suite/storage/samples.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { takeTime, withinHangLimit } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";

@@ -15,7 +15,7 @@ import {
 import { sqliteStorage } from "../../../../src/storage/sqlite/builtin.ts";
 import { LockRests } from "../../../../src/storage/sqlite/connection/lock_rests.ts";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { temporaryFile } from "../../../support/databases.ts";

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Client } from "@libsql/client";
-import type { PruneArm } from "../../../../src/storage/operations.ts";
-import type { Fence } from "../../../../src/storage/settlement.ts";
+import type { PruneArm } from "../../../../src/storage/contract/operations.ts";
+import type { Fence } from "../../../../src/storage/contract/settlement.ts";
 import { ALL_EVENTS } from "../../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { ofArm, request } from "../../../suite/storage/prune.ts";
 import { aDelivery, anEvent, forgotten, range, released, succeeded } from "../../../suite/storage/samples.ts";
 import { pruneAmong } from "../../../suite/storage/stale_prune.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { PruneArm } from "../../../../src/storage/operations.ts";
+import type { PruneArm } from "../../../../src/storage/contract/operations.ts";
 import { choose } from "../../../../src/storage/sql/prune.ts";
 import { firedInVain, ofArm, request } from "../../../suite/storage/prune.ts";
 import { aDelivery, anEvent, succeeded } from "../../../suite/storage/samples.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { expectedSchemaObjects } from "../../../../src/storage/shared/migrations.ts";
+import { expectedSchemaObjects } from "../../../../src/storage/sql/migrations.ts";
 import { libsqlTraffic } from "../../../support/sent_statements.ts";
 import { GivenFile } from "./given.ts";
 

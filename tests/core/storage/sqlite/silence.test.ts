@@ -8,7 +8,7 @@ import { DatabaseUnreachable, OutcomeUnknown } from "../../../../src/errors.ts";
 import { RemoteLibsql } from "../../../../src/storage/sqlite/drivers/libsql_remote.ts";
 import { Database } from "../../../../src/storage/sqlite/connection/database.ts";
 import { SqliteStorage } from "../../../../src/storage/sqlite/storage.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../../suite/storage/samples.ts";
 import { type TemporaryFile, temporaryFile } from "../../../support/databases.ts";
 import { type HranaServer, startHrana } from "../../../support/hrana_server.ts";

@@ -9,8 +9,8 @@ import {
   RetryAfter,
   type TaskMessage,
 } from "../../../../mod.ts";
-import type { FencedSettlement } from "../../../../src/storage/settlement.ts";
-import type { ClaimRequest } from "../../../../src/storage/storage.ts";
+import type { FencedSettlement } from "../../../../src/storage/contract/settlement.ts";
+import type { ClaimRequest } from "../../../../src/storage/contract/storage.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, drawn } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";

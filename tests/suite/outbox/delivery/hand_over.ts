@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, receiver, type Storage } from "../../../../mod.ts";
-import type { Heads } from "../../../../src/storage/ordered.ts";
+import type { Heads } from "../../../../src/storage/contract/ordered.ts";
 import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";

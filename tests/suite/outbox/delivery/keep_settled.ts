@@ -11,7 +11,7 @@ import {
   settled,
   type TaskMessage,
 } from "../../../../mod.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";

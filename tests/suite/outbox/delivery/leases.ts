@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deliverPending, fire, LeaseLost, type Outbox } from "../../../../mod.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, type RelayClock } from "../clocked.ts";

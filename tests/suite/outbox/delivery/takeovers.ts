@@ -7,8 +7,8 @@ import {
   receiveMessage,
   type ReceiverOptions,
 } from "../../../../mod.ts";
-import { TAKEOVER_DELAY_MS } from "../../../../src/storage/shared/deadline.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import { TAKEOVER_DELAY_MS } from "../../../../src/storage/connection/deadline.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { billing, comeDue, inbox, lapse } from "../../consuming/given.ts";

@@ -19,7 +19,7 @@ import { coreOf } from "../../../../src/core.ts";
 import { MAX_CANDIDATES } from "../../../../src/delivery/fetcher/target_set.ts";
 import { summarizeReceivers } from "../../../../src/operations/summaries/receivers.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
-import { targetKey } from "../../../../src/storage/shared/keys.ts";
+import { targetKey } from "../../../../src/storage/contract/keys.ts";
 import { UPCOMING_ROWS } from "../../../../src/storage/sql/targets.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { range } from "../../storage/samples.ts";

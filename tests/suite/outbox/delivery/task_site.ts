@@ -18,7 +18,7 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../../mod.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
 import { clocked } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";

@@ -4,7 +4,7 @@ import { ManualTimeout } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
-import type { MissingRight } from "../../../../src/storage/operations.ts";
+import type { MissingRight } from "../../../../src/storage/contract/operations.ts";
 import { MigrationsDiffer, runRelay } from "../../../../mod.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, rejection } from "../given.ts";

@@ -10,7 +10,7 @@ import {
   type Subscription,
 } from "../../../../mod.ts";
 import { keepSubscribed } from "../../../../src/brokers/shared/retry.ts";
-import { unavailable } from "../../../../src/storage/shared/errors.ts";
+import { unavailable } from "../../../../src/storage/connection/errors.ts";
 import type { FailureCause } from "../../../../src/util/failure_policy.ts";
 import { untilAborted } from "../../../../src/util/timeout.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";

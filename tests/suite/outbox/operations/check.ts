@@ -11,9 +11,9 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { checkWithNotes } from "../../../../src/operations/checks/check.ts";
-import type { Backend } from "../../../../src/storage/backend.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../../support/wait_for.ts";
-import type { StorageOperations } from "../../../../src/storage/operations.ts";
+import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";

@@ -13,8 +13,8 @@ import {
 } from "../../../../mod.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
-import type { StorageOperations } from "../../../../src/storage/operations.ts";
-import type { Storage } from "../../../../src/storage/storage.ts";
+import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";

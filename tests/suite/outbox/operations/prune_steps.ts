@@ -12,10 +12,10 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { ERASURE_STEPS, EXPIRY_STEPS, firstRetainedId } from "../../../../src/operations/remove/cleanup_plan.ts";
-import { completeStorage } from "../../../../src/storage/backend.ts";
-import type { CleanupStep } from "../../../../src/storage/cleanup.ts";
-import type { StorageOperations } from "../../../../src/storage/operations.ts";
-import { targetKey } from "../../../../src/storage/shared/keys.ts";
+import { completeStorage } from "../../../../src/storage/contract/backend.ts";
+import type { CleanupStep } from "../../../../src/storage/contract/cleanup.ts";
+import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
+import { targetKey } from "../../../../src/storage/contract/keys.ts";
 import { PROBED_ROWS } from "../../../../src/storage/sql/cleanup.ts";
 import { billing } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";

@@ -1,7 +1,7 @@
 /** Maintains the `failures` column of deliveries and inbox messages: a JSON list of their unsuccessful attempts. */
 import type { Instant } from "../../../../util/instant.ts";
-import type { FailureRecord, NewFailure } from "../../../failures.ts";
-import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../../shared/settle.ts";
+import type { FailureRecord, NewFailure } from "../../../contract/failures.ts";
+import { FIRST_FAILURES_KEPT, MAX_FAILURES } from "../../../sql/settle.ts";
 
 /**
  * The attempt history `stored` with `failure` appended. A deferral replaces a deferral directly before it, so that an

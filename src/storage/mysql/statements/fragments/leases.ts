@@ -6,7 +6,7 @@
  * fencing token, the "fence": every write of an outcome requires that the row still has the values that its own claim
  * wrote.
  */
-import type { Fence } from "../../../settlement.ts";
+import type { Fence } from "../../../contract/settlement.ts";
 import { raw, sql, type SqlText } from "../../sql.ts";
 
 /**

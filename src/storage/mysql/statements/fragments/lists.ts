@@ -2,7 +2,7 @@
  * `from` clauses that find rows from lists of any length. A join probes an index once for each value, where a long `in`
  * list would exceed the optimizer's memory and scan the table. Each function takes the alias to give its rows.
  */
-import { isDeliveryId } from "../../../shared/keys.ts";
+import { isDeliveryId } from "../../../contract/keys.ts";
 import type { MysqlTables } from "../../identifiers.ts";
 import { raw, sql, type SqlText } from "../../sql.ts";
 

@@ -5,7 +5,7 @@
  * delivery that no operator has passed. `queue_key` is the order key of those rows, and `is_waiting` sorts leased rows
  * before the others.
  */
-import type { OrderedReceiver } from "../../../ordered.ts";
+import type { OrderedReceiver } from "../../../contract/ordered.ts";
 import type { MysqlTables } from "../../identifiers.ts";
 import { raw, sql, type SqlText, type SqlValue } from "../../sql.ts";
 

@@ -5,7 +5,7 @@
  * `owed` and its `queue_at` equals `available_at`. If it has a fan-out target, `owed_target` and `target_at` likewise
  * equal `target_digest` and `available_at`.
  */
-import type { Now } from "../../../sql/queries/query.ts";
+import type { Now } from "../../../sql/backend_queries/query.ts";
 import { clock, micros, raw, sql, type SqlText, type SqlValue } from "../../sql.ts";
 
 /** Whether a delivery is owed to the receiver. `force index (queue)` reads these in claim order: `queue_at, id`. */

@@ -3,7 +3,7 @@
  * alike, so an expired lease has lapsed only if the row is not locked.
  */
 import { instant, nullable, text } from "../../../sql/columns.ts";
-import type { Now } from "../../../sql/queries/query.ts";
+import type { Now } from "../../../sql/backend_queries/query.ts";
 import type { Sql } from "../../../sql/template.ts";
 import type { MysqlTables } from "../../identifiers.ts";
 import { select, selectUnion } from "../../select.ts";

@@ -1,5 +1,5 @@
 /** Opens or joins a postgres.js transaction, and runs this library's statements and savepoints in it. */
-import { NoAnswer } from "../../../shared/deadline.ts";
+import { NoAnswer } from "../../../connection/deadline.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../client.ts";
 import { codeOf, Uncommitted } from "../errors.ts";
 import { ConnectionState } from "./connection_state.ts";

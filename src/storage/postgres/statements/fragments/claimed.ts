@@ -1,7 +1,7 @@
 /** The result of every claim: the claimed deliveries, joined with their events. */
 import type { Instant } from "../../../../util/instant.ts";
-import type { ClaimedDelivery, EventRecord } from "../../../records.ts";
-import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../shared/claimed.ts";
+import type { ClaimedDelivery, EventRecord } from "../../../contract/records.ts";
+import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../sql/claimed.ts";
 import { type ColumnsOf, eventColumns, instant, nullable, text } from "../../../sql/columns.ts";
 import { packed } from "./packed.ts";
 

@@ -1,5 +1,5 @@
 /** SQL for creating, reopening and archiving deliveries. A delivery is owed while its `completed_at` is null. */
-import type { NewDelivery } from "../../../records.ts";
+import type { NewDelivery } from "../../../contract/records.ts";
 import { stampOrNull } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 

@@ -6,8 +6,8 @@
  * fencing token, the "fence": every write of an outcome requires that the row still has the values that its own claim
  * wrote.
  */
-import type { Fence } from "../../../settlement.ts";
-import { REQUIRE_FAILURES_COLUMN } from "../../../shared/settle.ts";
+import type { Fence } from "../../../contract/settlement.ts";
+import { REQUIRE_FAILURES_COLUMN } from "../../../sql/settle.ts";
 import type { ParameterSql } from "../../../sql/statement.ts";
 import { stamp } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";

@@ -1,6 +1,6 @@
 /** SQL for claims by fan-out target. A quota says how many deliveries a claim may take for one target. */
-import { targetDigest } from "../../../shared/keys.ts";
-import type { ClaimTargetsRequest } from "../../../targets.ts";
+import { targetDigest } from "../../../contract/keys.ts";
+import type { ClaimTargetsRequest } from "../../../contract/targets.ts";
 import { stampOrNull } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 import { LOW_ROW_ESTIMATE } from "./planner.ts";

@@ -2,7 +2,7 @@
  * Lets a claim return reports beside its deliveries, such as where its scan ended. A statement has only one result, and
  * must report even if it claims nothing. So each report is an extra row, in which only the column `report` is set.
  */
-import type { ClaimedDelivery } from "../../../records.ts";
+import type { ClaimedDelivery } from "../../../contract/records.ts";
 import { type ColumnsOf, json, nullable } from "../../../sql/columns.ts";
 import { claimColumns, claimedDeliveries, type ClaimResult } from "./claimed.ts";
 

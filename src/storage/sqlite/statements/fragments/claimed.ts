@@ -1,7 +1,7 @@
 /** The results of a claim's steps: the candidates that it finds, the deliveries that it leases, and their events. */
 import type { Instant } from "../../../../util/instant.ts";
-import type { ClaimedDelivery, EventRecord } from "../../../records.ts";
-import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../shared/claimed.ts";
+import type { ClaimedDelivery, EventRecord } from "../../../contract/records.ts";
+import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../sql/claimed.ts";
 import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "../../../sql/columns.ts";
 import type { Tables } from "../tables.ts";
 import { packedRows } from "./packed.ts";

@@ -1,6 +1,6 @@
 /** SQL for creating and reopening deliveries. A delivery is owed while its `completed_at` is null. */
-import type { NewDelivery } from "../../../records.ts";
-import { targetDigest } from "../../../shared/keys.ts";
+import type { NewDelivery } from "../../../contract/records.ts";
+import { targetDigest } from "../../../contract/keys.ts";
 import { shapeOf } from "../shapes.ts";
 import { microseconds } from "./time.ts";
 

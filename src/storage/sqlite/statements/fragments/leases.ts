@@ -8,7 +8,7 @@
  *
  * SQLite has no row locks. A writer locks the whole file, so nothing changes between its check and its write.
  */
-import type { Fence } from "../../../settlement.ts";
+import type { Fence } from "../../../contract/settlement.ts";
 import type { ParameterSql } from "../../../sql/statement.ts";
 import * as parameter from "../parameter.ts";
 import { type Shape, shapeOf } from "../shapes.ts";

@@ -1,5 +1,5 @@
-import { targetDigest } from "../../../shared/keys.ts";
-import type { TargetQuota } from "../../../targets.ts";
+import { targetDigest } from "../../../contract/keys.ts";
+import type { TargetQuota } from "../../../contract/targets.ts";
 import * as parameter from "../parameter.ts";
 
 /** A JSON list of quotas. A quota says how many deliveries a claim may take for one fan-out target. */

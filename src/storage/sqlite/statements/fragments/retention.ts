@@ -1,6 +1,6 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
-import type { PruneArm } from "../../../operations.ts";
-import { ERASURE_MARKS } from "../../../shared/erased.ts";
+import type { PruneArm } from "../../../contract/operations.ts";
+import { ERASURE_MARKS } from "../../../contract/erased.ts";
 import { REPAIR_SECONDS } from "../../../sql/prune.ts";
 import type { Tables } from "../tables.ts";
 import { isIntact } from "./deliveries.ts";

@@ -1,0 +1,48 @@
+import type { Instant } from "../../util/instant.ts";
+import type { AnnouncedReceiver } from "./operations.ts";
+import type { StorageTransaction } from "./transaction.ts";
+
+/** The kind of declaration whose `lastSeen` moves only if its definition changes, and so says since when it holds. */
+export const LISTING = "listing";
+/** Begins the kinds of declaration that name an application's events. Nothing reads their `lastSeen`. */
+export const EVENT_KIND_PREFIX = "event ";
+
+/** An SQL condition: whether a stored declaration stays as it is when it is declared again without a change. */
+export function keepsItsTime(row: string): string {
+  return `(${row}.kind = '${LISTING}' or ${row}.kind like '${EVENT_KIND_PREFIX}%')`;
+}
+
+/** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
+export interface Declaration {
+  readonly kind: string;
+  /** Tells it from the application's other declarations of this kind. */
+  readonly name: string;
+  /** JSON text. */
+  readonly definition: string;
+}
+
+/** A stored declaration. It stays until it is replaced, because an application may run only once a year. */
+export interface DeclarationRecord extends Declaration {
+  readonly app: string;
+  /** When it was last written; but see `keepsItsTime`. */
+  readonly lastSeen: Instant;
+}
+
+/** When any release of an application last announced a receiver. */
+export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
+
+/** What the applications that use these tables have recorded about themselves. */
+export interface StorageApplications {
+  /** Stores an application's declarations, in place of those with the same kind and name. */
+  declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
+  /** Returns every application's declarations; none if the table is missing or this role may not read it. */
+  declarations(): Promise<DeclarationRecord[]>;
+  /**
+   * Returns one entry for each receiver of each application.
+   *
+   * @param route `"relay"` never waits for a connection that a receiver holds, but may have to open another
+   */
+  lastAnnouncements(route: "relay" | "background", within?: StorageTransaction): Promise<LastAnnouncement[]>;
+  /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
+  knownConsumers(names: readonly string[]): Promise<string[]>;
+}
