@@ -1,5 +1,6 @@
 # Publishes a version tag to npm, JSR and a GitHub release, once the build and both tiers of tests have passed.
-# Each destination is a job, so that "Re-run failed jobs" repeats nothing that succeeded. See CONTRIBUTING.md.
+# Each destination is a job, so that "Re-run failed jobs" repeats nothing that succeeded.
+# See docs/contributing/releasing.md.
 # A manual run checks and builds, but publishes nothing.
 name: Publish
 on:
