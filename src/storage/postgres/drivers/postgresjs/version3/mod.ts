@@ -6,6 +6,13 @@
  * - `unsent_queries.ts`: statements hang after the application has ended its transaction with plain SQL.
  * - `silent_hosts.ts`: of several hosts, one that does not answer is not skipped.
  * - `pool.ts`: there is no public way to close one connection, and `end()` misses connections that open later.
+ *
+ * These faults have no workaround:
+ *
+ * - In 3.4.12, a connection that closes during a SCRAM login causes a `TypeError` that owed cannot catch.
+ * - While none of several hosts is a primary, the driver reconnects without a pause, so owed sees only that no reply
+ *   came.
+ * - The driver can report a proxy's refusal of a statement as a lost connection.
  */
 import { type QueryOptions, run } from "../run.ts";
 import type { DriverVersion } from "../types.ts";
