@@ -4,6 +4,9 @@
  * - It does not queue a transaction's requests. Of two that overlap, the server rejects one.
  * - It keeps one stream for all requests outside transactions, and the server closes a stream that is idle.
  * - It drops the server's error code from an HTTP failure, and keeps either the status or the message.
+ * - It holds back every other call while a transaction is open, so a read by the outbox inside one times out.
+ *
+ * When a transaction fails on this client, Drizzle can report "Transaction is closed" in place of the real error.
  */
 import { isError, isPlainObject } from "../../../util/realm.ts";
 import type { LibsqlClient, LibsqlResult, LibsqlStatement } from "./libsql.ts";
