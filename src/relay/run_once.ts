@@ -60,6 +60,7 @@ async function runPass(
   { deadlineMs, concurrency, signal }: RunOnceOptions,
 ): Promise<RunOnceResult> {
   const beganAt = performance.now();
+  // The end of the deadline is reserved for maintenance.
   const startsForMs = deadlineMs - Math.min(5000, deadlineMs / 5);
   const ends = new AbortController();
   const timer = setTimeout(() => ends.abort(), deadlineMs);

@@ -6,7 +6,10 @@ import { destinationOf, isFirstTry, MAX_TARGETS } from "./destination.ts";
 /** How many of the newest deliveries count. With few, a chance run of early returns would look like a recovery. */
 export const WINDOW = 100;
 export const MIN_FAILING = 5;
-/** Well below a half, so that an outage in which half of the calls return early does not fall under it by chance. */
+/**
+ * Well below a half, so that an outage in which half of the calls return early does not fall under it by chance. Even
+ * so, a few deliveries can die if half or more return early, and about half of them do at 70%.
+ */
 const MIN_FAILING_SHARE = 1 / 3;
 /** A destination has recovered after this many successes in a row, however many deliveries failed before. */
 const SUCCESSES_TO_RECOVER = 20;

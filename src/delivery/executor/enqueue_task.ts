@@ -24,6 +24,8 @@ export function taskBackendErrorsOf(core: Core): Map<string, string> {
  * Sends a claimed row to the task backend without counting an attempt. Renews the lease first, to confirm the claim and
  * cover the time in the queue. If the message is lost, the lease lapses and the row is claimed again.
  *
+ * If another session has just locked the row, the delivery keeps its slot until the lock ends or the lease lapses.
+ *
  * @param uncommitted whether the claim is in a caller's transaction. Workers cannot see such a claim and it may roll
  * back, so the row is left for a relay
  */
