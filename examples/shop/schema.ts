@@ -20,7 +20,10 @@ export function createTables(outbox: Outbox): Promise<void> {
       event_id text not null, event_name text not null, actor text, caused_by text, correlation_id text,
       payload text not null
     )`;
-    await sql`create table if not exists partners (url text primary key)`;
+    await sql`create table if not exists partners (id text primary key, url text not null)`;
+    // Before 0.9.0, that table had no id. The join returns a row with the table's columns even if the table is empty.
+    const [columns] = await sql`select partners.* from (select 1) as one left join partners on false`;
+    if (!("id" in columns!)) await sql`alter table partners add column id text`;
     await sql`create table if not exists offers (
       offer_id text primary key, expires_at text not null, state text not null default 'open'
     )`;
