@@ -1,7 +1,7 @@
 import type { Tx } from "../declaration/context.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
-import { type InstantLike, instantOf } from "../util/instant.ts";
+import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import type { Core, Outbox } from "../core.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesOrphans } from "./lanes.ts";
@@ -9,6 +9,7 @@ import { DeliveryPipeline, type DeliveryPipelineOptions } from "./pipeline.ts";
 import { Suspensions } from "./breaker/suspensions.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
+import type { PlannedClaim } from "./admission/policy.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
 import { clampedConcurrency } from "./concurrency.ts";
@@ -46,9 +47,13 @@ export interface DeliverPendingOptions {
 }
 
 /**
- * Delivers until nothing is due, including deliveries that become due during the call. Use it instead of a relay in
- * scheduled jobs and tests. Rows of unlisted receivers are orphaned only once this process has been calling it
- * regularly for `orphanAfter`; until then it cannot know which other processes are alive.
+ * Claims the deliveries that are due, runs their receivers, and repeats until nothing is due. That includes deliveries
+ * that become due during the call. Use it instead of a relay in scheduled jobs and tests.
+ *
+ * It does not wait for a failed delivery's backoff, so the retry is usually left to a later call.
+ *
+ * A delivery whose receiver no process lists stays owed at first, because a new process cannot know which others are
+ * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`.
  *
  * @param into an outbox or one of its transactions. In a transaction, deliveries run one at a time under savepoints, so
  * a test can roll them all back
@@ -79,47 +84,141 @@ export function deliverPending(into: Outbox | Tx, options: DeliverPendingOptions
 }
 
 async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): Promise<DeliveryCounts> {
-  rejectUnknownOptions(options, OPTIONS, "deliver what is pending");
-  const { limit, batchSize, signal } = options;
-  if (limit !== undefined && batchSize !== undefined) {
-    throw new TypeError(
-      "Cannot deliver what is pending: limit is one claim, so it takes no batchSize; give one of them",
-    );
-  }
-  if (limit !== undefined) requireInteger(limit, 0, 10_000, "the option limit");
-  if (batchSize !== undefined) requireInteger(batchSize, 1, 1000, "the option batchSize");
-  const now = options.now === undefined ? undefined : instantOf(options.now, "the option now");
-  const { core } = target;
-  const deadlineMs = optional(options.deadline, "the option deadline");
-  using deadline = deadlineMs === undefined ? undefined : startDeadline(core, deadlineMs, signal);
-  const stop = deadline?.signal ?? signal;
-  const counts = await deliverDue(target, {
-    worker: workerName(options.workerId),
-    limit: limit ?? batchSize ?? core.settings.batchSize,
-    once: limit !== undefined,
-    concurrency: options.concurrency ?? 1,
-    orphanAfterMs: core.settings.orphanAfterMs,
-    lane: options.lane ?? null,
-    claimNow: now,
-    settleNow: now,
-    stop,
-    fitsDeadline: deadline?.fits,
-  });
-  if (!target.within && !stop?.aborted) await searchForMissedEvents(core, counts, stop);
+  const { now, deadlineMs } = validateOptions(options);
+  using deadline = deadlineMs === undefined ? undefined : startDeadline(target.core, deadlineMs, options.signal);
+  const request = requestOf(target.core, options, now, deadline);
+  const counts = await deliverDue(target, request);
+  await searchForMissedEvents(target, counts, request.stop);
   return counts;
 }
 
-/** Waits briefly for the search, because the process may end with the pass. A slow one goes on in the background. */
-async function searchForMissedEvents(core: Core, counts: DeliveryCounts, stop: AbortSignal | undefined): Promise<void> {
-  const searching = core.searchAfterPass(Object.keys(counts).length > 0);
-  if (searching === undefined) return;
-  await completesWithin(stop ? untilAborted(searching, stop) : searching, SEARCH_WAIT_MS, realTimers);
+/** Claims and delivers until nothing is due, for `deliverPending` and `drainOutbox`. */
+export async function deliverDue(target: DeliveryTarget, request: DueRequest): Promise<DeliveryCounts> {
+  requireInteger(request.concurrency, 1, 1000, "the option concurrency");
+  requireLane(target.core, request.lane);
+  // The check needs a connection, and the caller's transaction may hold the only one.
+  if (!target.within && !request.stop?.aborted) await target.core.databaseCheck.requireOnce();
+  using pipeline = createPipeline(target, request);
+  return await new DeliveryPass(target, request, pipeline).run();
+}
+
+/** One call of `deliverDue`. `run` lists the steps, and each rare case has a method of its own. */
+class DeliveryPass {
+  readonly #target: DeliveryTarget;
+  readonly #request: DueRequest;
+  readonly #pipeline: DeliveryPipeline;
+  /** How many claims in a row have found nothing. */
+  #emptyClaims = 0;
+
+  constructor(target: DeliveryTarget, request: DueRequest, pipeline: DeliveryPipeline) {
+    this.#target = target;
+    this.#request = request;
+    this.#pipeline = pipeline;
+  }
+
+  async run(): Promise<DeliveryCounts> {
+    await this.#prepare();
+    while (!this.#isStopped) {
+      const claim = await this.#claim();
+      await this.#deliver(claim);
+      if (this.#request.once) {
+        await this.#claimAfterCircuitOpened(claim);
+        break;
+      }
+      if (await this.#isNothingDue(claim)) break;
+    }
+    return this.#pipeline.completer.counts;
+  }
+
+  /** Whether the deadline has passed, the caller has aborted, or the caller's transaction has failed. */
+  get #isStopped(): boolean {
+    return this.#request.stop?.aborted || this.#pipeline.completer.hasFailed;
+  }
+
+  async #claim(): Promise<PassClaim> {
+    const skippedSuspects = this.#pipeline.admission.suspectTurns.isHolding;
+    const due = await this.#pipeline.claim(this.#request.limit);
+    const { rows, sentAt } = due.rows.length === 0 && this.#mayOrphan ? await this.#claimOrphans() : due;
+    return { rows, sentAt, plan: due.plan, skippedSuspects };
+  }
+
+  /** Waits until the outcomes are recorded, so that the next claim sees retries that are due immediately. */
+  async #deliver(claim: ClaimResult): Promise<void> {
+    this.#request.onClaimed?.(claim);
+    await this.#pipeline.deliver(claim, { signal: this.#request.stop });
+  }
+
+  /**
+   * An empty claim does not prove that nothing is due, because it can miss a row that another worker releases at the
+   * same moment. So the database is asked, and if a row is due, there is one more claim.
+   */
+  async #isNothingDue({ rows, plan, skippedSuspects }: PassClaim): Promise<boolean> {
+    if (rows.length > 0 || skippedSuspects) {
+      this.#emptyClaims = 0;
+      return false;
+    }
+    if (this.#target.within || ++this.#emptyClaims > 1) return true;
+    const waitMs = await this.#pipeline.fetcher.nextDue(plan.flatMap(({ receivers }) => receivers));
+    return waitMs === null || waitMs > 0;
+  }
+
+  /** Does what a relay does in its background loops, because the application may have no relay. */
+  async #prepare(): Promise<void> {
+    const { core, within } = this.#target;
+    const { orphanAfterMs, stop } = this.#request;
+    // Announces this process's receivers, in the background. `#claimOrphans` depends on regular announcements.
+    if (!within && orphanAfterMs > 0) core.startUpkeep();
+    // Deliveries that were fired before their receiver became ordered cannot be claimed until they have an ordering key.
+    if (!within) await assignOrderKeys(core);
+    // An operator may have paused or resumed a receiver since the last call.
+    if (!stop?.aborted) await this.#pipeline.pauses.reload();
+  }
+
+  /** A test that delivers inside its own transaction must not orphan other receivers' rows. */
+  get #mayOrphan(): boolean {
+    return !this.#request.once && !this.#target.within && servesOrphans(this.#request.lane);
+  }
+
+  /**
+   * An orphan is a delivery whose receiver no process has listed for `orphanAfter`, as after the receiver was removed.
+   * It would stay owed forever, so it is claimed when nothing else is due, and the pipeline marks it as orphaned.
+   */
+  #claimOrphans(): Promise<ClaimResult> {
+    return this.#pipeline.fetcher.fetchOrphans(this.#request.limit);
+  }
+
+  /**
+   * When a `circuitBreaker` opens, its receiver's claimed rows are released so that the next claim can choose a probe.
+   * A call with a single claim would never make that probe, so it goes on until it has run as many rows as it claimed.
+   */
+  async #claimAfterCircuitOpened({ rows: claimed }: ClaimResult): Promise<void> {
+    const pipeline = this.#pipeline;
+    const { served, outageDetector: { openedReceivers } } = pipeline.admission;
+    while (openedReceivers.size > 0 && !this.#isStopped) {
+      const left = claimed.length - served.reduce((sum, { ended }) => sum + ended, 0);
+      if (left <= 0) return;
+      const claim = await pipeline.claim(left, false, openedReceivers);
+      if (claim.rows.length === 0) return;
+      await pipeline.deliver(claim, { signal: this.#request.stop });
+    }
+  }
+}
+
+/** A claim's rows, and what tells whether more may be due. */
+interface PassClaim extends ClaimResult {
+  /** The queries that the claim was to run, with their receivers. */
+  readonly plan: readonly PlannedClaim[];
+  /**
+   * Whether the claim left out crash suspects: rows whose lease has lapsed repeatedly, and which may be what crashes
+   * their process. They run alone, so other work goes first, but they are still due.
+   */
+  readonly skippedSuspects: boolean;
 }
 
 /** Validated options of {@linkcode deliverDue}. */
 export interface DueRequest extends DeliveryPipelineOptions {
   readonly limit: number;
-  /** Stops after one claim; but see `claimAfterCircuitOpened`. */
+  /** Stops after one claim; but see `#claimAfterCircuitOpened`. */
   readonly once: boolean;
   /** How long a row may wait for a process that can run it. */
   readonly orphanAfterMs: number;
@@ -129,66 +228,73 @@ export interface DueRequest extends DeliveryPipelineOptions {
   readonly onClaimed?: (claim: ClaimResult) => void;
 }
 
-/** Claims and delivers until nothing is due. This is the loop behind `deliverPending` and `drainOutbox`. */
-export async function deliverDue({ core, within }: DeliveryTarget, request: DueRequest): Promise<DeliveryCounts> {
-  requireInteger(request.concurrency, 1, 1000, "the option concurrency");
-  const { lane, limit, once, stop } = request;
-  requireLane(core, lane);
-  // The check needs a connection, and the caller's transaction may hold the only one.
-  if (!within && !stop?.aborted) await core.databaseCheck.requireOnce();
-  using pipeline = new DeliveryPipeline(core, {
+function createPipeline({ core, within }: DeliveryTarget, request: DueRequest): DeliveryPipeline {
+  return new DeliveryPipeline(core, {
     ...request,
     within,
     concurrency: clampedConcurrency(core.storage, request.concurrency),
-    receivers: request.receivers ?? receiversOf(core, lane),
+    receivers: request.receivers ?? receiversOf(core, request.lane),
     exhaustive: true,
     // A single claim must take as many rows as the caller asked for, oldest first.
-    ...once && { maxBytes: Infinity, claimsInDueOrder: true },
+    ...request.once && { maxBytes: Infinity, claimsInDueOrder: true },
     // The call cannot wait for a suspension to end, so a deferring lane stays suspended until it returns.
     suspensions: new Suspensions(() => 0),
     isSinglePass: true,
   });
-  const { fetcher, completer } = pipeline;
-  // Lets a long-lived process that calls this regularly detect orphans; see `Fetcher.fetchOrphans`.
-  if (!within && request.orphanAfterMs > 0) core.startUpkeep();
-  if (!within) await assignOrderKeys(core);
-  if (!stop?.aborted) await pipeline.pauses.reload();
-  let emptyClaims = 0;
-  while (!stop?.aborted && !completer.hasFailed) {
-    const holdsSuspects = pipeline.admission.suspectTurns.isHolding;
-    const { plan, ...due } = await pipeline.claim(limit);
-    let claim: ClaimResult = due;
-    // A test that delivers inside its own transaction must not orphan other receivers' rows.
-    if (claim.rows.length === 0 && !once && !within && servesOrphans(lane)) claim = await fetcher.fetchOrphans(limit);
-    request.onClaimed?.(claim);
-    // Waits for the outcomes, so that the next claim sees retries that are due immediately.
-    await pipeline.deliver(claim, { signal: stop });
-    if (once) {
-      await claimAfterCircuitOpened(pipeline, claim.rows.length, stop);
-      break;
-    }
-    if (claim.rows.length > 0 || holdsSuspects) emptyClaims = 0;
-    // A claim can miss a row that another worker releases at the same moment.
-    else if (
-      within || ++emptyClaims > 1 || (await fetcher.nextDue(plan.flatMap(({ receivers }) => receivers)) ?? 1) > 0
-    ) break;
-  }
-  return completer.counts;
 }
 
 /**
- * When a `circuitBreaker` opens, its receiver's claimed rows are released so that the next claim can choose a probe. A
- * call with a single claim would never make that probe, so it goes on until it has run as many rows as it `claimed`.
+ * A missed event has no delivery for a receiver that should have it, as when an older release fired it during a deploy.
+ * The search for them logs a warning. The process may end with this call, so the call waits briefly for the search; a
+ * slow one goes on in the background.
  */
-async function claimAfterCircuitOpened(pipeline: DeliveryPipeline, claimed: number, stop?: AbortSignal): Promise<void> {
-  const { served, outageDetector: { openedReceivers } } = pipeline.admission;
-  while (openedReceivers.size > 0 && !stop?.aborted && !pipeline.completer.hasFailed) {
-    const left = claimed - served.reduce((sum, { ended }) => sum + ended, 0);
-    if (left <= 0) return;
-    const claim = await pipeline.claim(left, false, openedReceivers);
-    if (claim.rows.length === 0) return;
-    await pipeline.deliver(claim, { signal: stop });
+async function searchForMissedEvents(
+  { core, within }: DeliveryTarget,
+  counts: DeliveryCounts,
+  stop: AbortSignal | undefined,
+): Promise<void> {
+  if (within || stop?.aborted) return;
+  const searching = core.searchAfterPass(Object.keys(counts).length > 0);
+  if (searching === undefined) return;
+  await completesWithin(stop ? untilAborted(searching, stop) : searching, SEARCH_WAIT_MS, realTimers);
+}
+
+/** Throws for an invalid option, and returns the two that need converting. `deliverDue` checks the rest. */
+function validateOptions(options: DeliverPendingOptions): { now: Instant | undefined; deadlineMs: number | undefined } {
+  rejectUnknownOptions(options, OPTIONS, "deliver what is pending");
+  const { limit, batchSize } = options;
+  if (limit !== undefined && batchSize !== undefined) {
+    throw new TypeError(
+      "Cannot deliver what is pending: limit is one claim, so it takes no batchSize; give one of them",
+    );
   }
+  if (limit !== undefined) requireInteger(limit, 0, 10_000, "the option limit");
+  if (batchSize !== undefined) requireInteger(batchSize, 1, 1000, "the option batchSize");
+  return {
+    now: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
+    deadlineMs: optional(options.deadline, "the option deadline"),
+  };
+}
+
+/** Applies the defaults. */
+function requestOf(
+  { settings }: Core,
+  options: DeliverPendingOptions,
+  now: Instant | undefined,
+  deadline: Deadline | undefined,
+): DueRequest {
+  return {
+    worker: workerName(options.workerId),
+    limit: options.limit ?? options.batchSize ?? settings.batchSize,
+    once: options.limit !== undefined,
+    concurrency: options.concurrency ?? 1,
+    orphanAfterMs: settings.orphanAfterMs,
+    lane: options.lane ?? null,
+    claimNow: now,
+    settleNow: now,
+    stop: deadline?.signal ?? options.signal,
+    fitsDeadline: deadline?.fits,
+  };
 }
 
 interface Deadline extends Disposable {
