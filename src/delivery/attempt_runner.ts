@@ -39,7 +39,7 @@ export interface AttemptScheduler {
   /** May claim the next row of the attempt's ordering key, and record the attempt's success with it. */
   handOver(attempt: Attempt): Promise<void> | undefined;
   /** The outcome was recorded, or cannot be. */
-  onSettled(attempt: Attempt): void;
+  onRecorded(attempt: Attempt): void;
   /** The row of an attempt that did not start is claimable again. */
   onReleased(attempt: Attempt): void;
   /** Called for every attempt, including one that skipped the calls above. */
@@ -181,7 +181,7 @@ export class AttemptRunner implements Runner {
     if (handingOver) await handingOver;
     if (attempt.settlement) attempt.answer ??= await this.completer.record(attempt);
     this.#leases.delete(attempt);
-    this.#scheduler.onSettled(attempt);
+    this.#scheduler.onRecorded(attempt);
     const reporting = this.completer.report(attempt);
     if (reporting) await reporting;
   }

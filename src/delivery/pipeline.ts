@@ -165,8 +165,8 @@ export class DeliveryPipeline implements Disposable {
   /** Passes the runner's reports on to the components that decide what starts next. */
   #attemptScheduler(onClaimable: () => void): AttemptScheduler {
     const { admission, fetcher, limiter, breaker } = this;
-    const settle = (attempt: Attempt): void => {
-      if (!breaker.onSettled(attempt)) return;
+    const updateCircuits = (attempt: Attempt): void => {
+      if (!breaker.onRecorded(attempt)) return;
       this.scheduler.notify();
       onClaimable();
     };
@@ -182,11 +182,11 @@ export class DeliveryPipeline implements Disposable {
       },
       freeSlot: (attempt) => this.scheduler.freeSlot(attempt),
       handOver: (attempt) => this.#options.handOver && this.handOver.pass(attempt),
-      onSettled: (attempt) => {
+      onRecorded: (attempt) => {
         if (this.#options.isSinglePass) breaker.limitOutages(attempt);
-        settle(attempt);
+        updateCircuits(attempt);
         deliveryStateOf(this.#core).settledAttempts++;
-        if (fetcher.onSettled(attempt)) onClaimable();
+        if (fetcher.onRecorded(attempt)) onClaimable();
       },
       onReleased: ({ delivery }) => {
         fetcher.onReleased(delivery);
@@ -194,7 +194,7 @@ export class DeliveryPipeline implements Disposable {
       },
       onFinished: (attempt) => {
         if (limiter?.onFinished(attempt.delivery)) onClaimable();
-        settle(attempt);
+        updateCircuits(attempt);
         this.scheduler.onFinished(attempt);
       },
     };

@@ -82,7 +82,7 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
 /**
  * The intake's handler. The SQL function cannot know the application's declarations, so it stores only the event and
  * one delivery to this receiver. This does the rest of what `fire` does: it validates each event, runs inline receivers
- * and adds the other receivers' deliveries, all in the transaction that completes the batch.
+ * and adds the other receivers' deliveries, all in the transaction that acknowledges the batch.
  */
 async function acceptBatch(ctx: BatchContext, intake: Receiver): Promise<void> {
   const scope = await ctx.transaction() as TxScope;

@@ -12,7 +12,7 @@ const PROBE_TIMEOUT_MS = 1_000;
 
 const blocked = new WeakSet<Attempt>();
 
-/** Settles like the write of an attempt's acknowledgement. */
+/** Awaits the write of an attempt's acknowledgement, and notes whether the database holds it up. */
 export async function followAcknowledgement(attempt: Attempt, write: Promise<Answer>): Promise<Answer> {
   blocked.add(attempt);
   try {

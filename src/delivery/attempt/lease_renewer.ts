@@ -189,7 +189,7 @@ export class LeaseRenewer {
         Math.max(lease.renewedAt + lease.leaseMs, performance.now() + MIN_BUSY_MS);
       if (renewed.has(lease.fence.id) || lease.isLocked) lease.renewedAt = startedAt;
       else if (busy.has(lease.fence.id) && startedAt < giveUpAt) busyUntil.set(lease, giveUpAt);
-      // The write of an outcome may have settled the row. That write finds out whether the claim was lost.
+      // Recording an outcome may have ended the claim. That write finds out whether the claim was lost.
       else if (lease.outcome) lease.renewedAt = startedAt;
       else this.#lost(lease);
     }

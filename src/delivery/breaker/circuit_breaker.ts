@@ -60,7 +60,7 @@ export const CIRCUIT_OPEN = "circuit breaker open";
 /**
  * Decides from each attempt's outcome who is to blame, and opens and closes the circuits.
  *
- * Suspending takes two steps. `onExecuted` stops further starts as soon as the handler has failed, and `onSettled`
+ * Suspending takes two steps. `onExecuted` stops further starts as soon as the handler has failed, and `onRecorded`
  * opens the circuit once the database has recorded that failure.
  */
 export class CircuitBreaker {
@@ -173,7 +173,7 @@ export class CircuitBreaker {
    *
    * @returns whether other deliveries were waiting for this outcome
    */
-  onSettled(attempt: Attempt): boolean {
+  onRecorded(attempt: Attempt): boolean {
     const { probes } = attempt;
     const { suspending } = this.#admission;
     if (probes === undefined && suspending.size === 0) return false;

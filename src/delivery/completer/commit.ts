@@ -177,7 +177,7 @@ function hasChosenSettlement({ outcome }: Attempt): boolean {
   return outcome?.kind === "failed" && isControlError(outcome.error);
 }
 
-/** The commit's result is unknown. If it succeeded the row is settled; otherwise its lease lapses. */
+/** The commit's result is unknown. If it succeeded the outcome is recorded; otherwise the lease lapses. */
 function markUnrecorded(attempt: Attempt, error: unknown): void {
   attempt.outcome = { kind: "unrecorded", error };
   attempt.settlement = null;

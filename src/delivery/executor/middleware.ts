@@ -11,13 +11,13 @@ const log = logger(["delivery"]);
  * the middleware can prevent the handler from running but cannot change the outcome afterwards. If it returns, throws
  * or times out without calling `next`, the attempt is recorded as failed.
  *
- * @param runAndComplete runs the handler unless the attempt has an outcome, then records the outcome
+ * @param callAndRecord runs the handler unless the attempt has an outcome, then records the outcome
  * @param rejectDeadlock throws if the middleware holds the only write transaction, which would block recording
  */
 export async function runMiddleware(
   hook: AroundDelivery,
   attempt: Attempt,
-  runAndComplete: () => Promise<void>,
+  callAndRecord: () => Promise<void>,
   rejectDeadlock: () => void,
 ): Promise<void> {
   let recorded: Promise<void> | undefined;
@@ -26,15 +26,15 @@ export async function runMiddleware(
     if (recorded) throw called ? calledTwice(attempt) : tooLate(attempt);
     rejectDeadlock();
     called = true;
-    await (recorded = runAndComplete());
+    await (recorded = callAndRecord());
     const error = errorOf(attempt);
     if (error) throw error.thrown;
   };
   const next = () => {
-    const settled = enter();
+    const entering = enter();
     // Avoids an unhandled rejection if the middleware does not await next().
-    settled.catch(() => {});
-    return settled;
+    entering.catch(() => {});
+    return entering;
   };
 
   const returned = (async () => await hook(attempt.context!, next))().then(
@@ -48,7 +48,7 @@ export async function runMiddleware(
   );
   // Middleware that hangs before next() is interrupted like a handler, through ctx.signal.
   await attempt.ended;
-  await (recorded ??= runAndComplete());
+  await (recorded ??= callAndRecord());
 
   const logged = returned.then((error) => error && logLateError(attempt, error.thrown));
   // Do not wait for middleware that never called next(): it may hang forever.

@@ -315,7 +315,7 @@ export class Fetcher {
   }
 
   /** Returns whether the attempt's settlement may have made a row claimable sooner than expected. */
-  onSettled({ settlement, receiver, delivery, handOver }: Attempt): boolean {
+  onRecorded({ settlement, receiver, delivery, handOver }: Attempt): boolean {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
     if (!receiver?.policy.ordered || handOver === "done") return false;
     this.#targets.remember(delivery);
