@@ -6,7 +6,7 @@
  * is "owed" until it has a final status. A worker reserves it with `claim` for a limited time, the lease, which `renew`
  * extends. The worker records the outcome with `settle`, or with `acknowledge` if the outcome must commit together with
  * the receiver's own writes. Both check the claim's `Fence`, so a worker that has lost its claim records nothing.
- * docs/contributing/architecture.md has a glossary.
+ * docs/contributing/glossary.md defines these terms.
  *
  * `now` defaults to the database's clock, so clock skew between relays is harmless; tests pass their own. `within` runs
  * a method inside an open transaction.

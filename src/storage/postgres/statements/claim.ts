@@ -1,6 +1,6 @@
 /**
  * The statements with which a relay claims the deliveries of unordered receivers. Start with `claimOfOne`. The relay
- * sends ordered receivers to `claim_ordered.ts`. Terms are in docs/contributing/architecture.md, and columns in
+ * sends ordered receivers to `claim_ordered.ts`. Terms are in docs/contributing/glossary.md, and columns in
  * docs/contributing/schema.md.
  *
  * A claim locks due rows that have no live lease, writes a lease and a new fence to them, and returns them with their
