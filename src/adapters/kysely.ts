@@ -1,6 +1,6 @@
 import { hasMethods, joinKysely } from "../firing/join_orm.ts";
 import type { OrmAdapter, OrmPool } from "./adapter.ts";
-import { lendThrough } from "./loan.ts";
+import { lendThrough } from "./borrowed_connection.ts";
 
 /** A `Kysely` instance whose transactions are `Trx`. */
 export interface KyselyDatabase<Trx> {

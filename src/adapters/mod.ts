@@ -9,7 +9,7 @@ export type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
 export { drizzleAdapter, type DrizzleDatabase } from "./drizzle.ts";
 export { knexAdapter, type KnexDatabase } from "./knex.ts";
 export { kyselyAdapter, type KyselyDatabase } from "./kysely.ts";
-export { lendThrough } from "./loan.ts";
+export { lendThrough } from "./borrowed_connection.ts";
 export { prismaAdapter, type PrismaDatabase } from "./prisma.ts";
 export { typeormAdapter, type TypeormDataSource } from "./typeorm.ts";
 export { withOrm } from "./with_orm.ts";

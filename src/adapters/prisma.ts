@@ -1,7 +1,7 @@
 import { hasMethods, joinPrisma, prismaOnMysql } from "../firing/join_orm.ts";
 import { isPrisma8, requirePrismaOnPostgres } from "../firing/prisma8.ts";
 import type { OrmAdapter } from "./adapter.ts";
-import { lendThrough } from "./loan.ts";
+import { lendThrough } from "./borrowed_connection.ts";
 import { prisma8Adapter } from "./prisma8.ts";
 
 /** Prisma 7's `PrismaClient`, extended or not, whose interactive transactions are `Trx`. */

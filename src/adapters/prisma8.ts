@@ -1,7 +1,7 @@
 /** Lends the outbox's transactions to Prisma 8. */
 import { hasMethods, joinPrisma } from "../firing/join_orm.ts";
 import type { LentConnection, OrmAdapter } from "./adapter.ts";
-import { lendThrough } from "./loan.ts";
+import { lendThrough } from "./borrowed_connection.ts";
 import { SET_UP, type WithSetup } from "./setup.ts";
 
 /** The result of `postgres()` from `@prisma/orm-postgres/runtime`, whose transactions are `Trx`. */

@@ -2,7 +2,7 @@ import { hasMethods, joinable } from "../firing/join_orm.ts";
 import type { Answer, Settlement } from "../storage/contract/settlement.ts";
 import type { Acknowledgement, Storage, StorageTransaction } from "../storage/contract/storage.ts";
 import type { OrmAdapter } from "./adapter.ts";
-import { Loan } from "./loan.ts";
+import { BorrowedConnection } from "./borrowed_connection.ts";
 import { afterSetup } from "./setup.ts";
 
 /**
@@ -67,9 +67,9 @@ export function withOrm<Trx, Client>(
 }
 
 async function lend<Trx>(orm: OrmAdapter<Trx, unknown>, inner: StorageTransaction): Promise<OrmTransaction<Trx>> {
-  const loan = new Loan(orm);
-  const { trx } = await loan.open(inner.client);
-  return new OrmTransaction(orm, inner, trx, loan);
+  const borrowed = new BorrowedConnection(orm);
+  const { trx } = await borrowed.open(inner.client);
+  return new OrmTransaction(orm, inner, trx, borrowed);
 }
 
 async function lendAcknowledgement<Trx>(
@@ -98,20 +98,26 @@ async function lendAcknowledgement<Trx>(
   };
 }
 
-/** A storage transaction whose `client` is the ORM's transaction. It has no `Loan` if the application opened it. */
+/** A storage transaction whose `client` is the ORM's transaction. */
 class OrmTransaction<Trx> implements StorageTransaction<Trx> {
   readonly wrapped: StorageTransaction;
   readonly client: Trx;
   readonly #orm: OrmAdapter<Trx, unknown>;
-  readonly #loan: Loan<Trx> | undefined;
+  /** Undefined if the application opened the transaction. */
+  readonly #borrowed: BorrowedConnection<Trx> | undefined;
   /** Savepoints that succeeded. They share this transaction's outcome. */
   readonly #released: OrmTransaction<Trx>[] = [];
 
-  constructor(orm: OrmAdapter<Trx, unknown>, wrapped: StorageTransaction, client: Trx, loan?: Loan<Trx>) {
+  constructor(
+    orm: OrmAdapter<Trx, unknown>,
+    wrapped: StorageTransaction,
+    client: Trx,
+    borrowed?: BorrowedConnection<Trx>,
+  ) {
     this.#orm = orm;
     this.wrapped = wrapped;
     this.client = client;
-    this.#loan = loan;
+    this.#borrowed = borrowed;
   }
 
   // A backend that cannot detect savepoints must assume that the ORM set some.
@@ -123,13 +129,14 @@ class OrmTransaction<Trx> implements StorageTransaction<Trx> {
     return this.wrapped.endedEarly ?? false;
   }
 
+  /** Marks the transaction as rollback-only. */
   doom(): Promise<void> {
     return this.wrapped.doom();
   }
 
   async flush(): Promise<void> {
-    if (this.#loan === undefined) return;
-    this.#loan.requireOpen();
+    if (this.#borrowed === undefined) return;
+    this.#borrowed.requireOpen();
     await this.#orm.flush?.(this.client);
   }
 
@@ -152,6 +159,6 @@ class OrmTransaction<Trx> implements StorageTransaction<Trx> {
 
   async end(committed: boolean): Promise<void> {
     for (const savepoint of this.#released) await savepoint.end(committed);
-    await this.#loan?.end(committed);
+    await this.#borrowed?.end(committed);
   }
 }

@@ -84,7 +84,7 @@ async function retract(scope: TxScope, eventIds: readonly string[]): Promise<voi
   try {
     await scope.core.storage.retract(scope.storageTx, eventIds);
   } catch (error) {
-    await scope.doom(error);
+    await scope.markRollbackOnly(error);
     throw error;
   }
 }
@@ -139,7 +139,7 @@ export async function runInline(scope: TxScope, { row, receivers, decoded }: Pre
       if (step.refusal) throw step.refusal;
       await step.run(() => new InlineContext(scope.core, row, receiver.key, scope).run(receiver, decoded));
     } catch (veto) {
-      await scope.doom(veto);
+      await scope.markRollbackOnly(veto);
       throw veto;
     }
   }

@@ -129,7 +129,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
    * Vetoes the commit, even if the caller catches the error. A joined transaction is aborted in the database
    * immediately, because user code commits it.
    */
-  async doom(reason: unknown): Promise<void> {
+  async markRollbackOnly(reason: unknown): Promise<void> {
     this.#veto ??= { reason };
     if (this.#joined) await this.storageTx.doom();
   }

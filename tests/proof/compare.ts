@@ -52,7 +52,11 @@ export async function compareRows(
 /** Compares the read-only queries: next due time, unregistered receivers and health. */
 export async function compareQueries(storage: Storage, model: Model, now: Instant): Promise<void> {
   assert.equal(await storage.nextDue(RECEIVERS, now), model.nextDue(RECEIVERS, now), "nextDue");
-  assert.deepEqual(await storage.strangers([], GRACE_MS, now), model.strangers([], GRACE_MS, now), "strangers");
+  assert.deepEqual(
+    await storage.strangers([], GRACE_MS, now),
+    model.unlistedReceivers([], GRACE_MS, now),
+    "unlisted receivers",
+  );
   const { receivers } = await storage.health(now);
   const byKey = (rows: readonly ReceiverHealthRecord[]) =>
     [...rows].sort((a, b) => a.receiverKey < b.receiverKey ? -1 : 1).map((row) => JSON.stringify(row, plainly));
@@ -63,15 +67,15 @@ const isWorthTelling = (row: ReceiverHealthRecord) => row.owed + row.scheduled +
 
 function healthOf(model: Model, receiverKey: string, now: Instant): ReceiverHealthRecord {
   const rows = [...model.rows.values()].filter(({ receiver }) => receiver === receiverKey);
-  const owing = rows.filter(model.isOwed);
-  const due = owing.filter(({ dueAt }) => dueAt === null || dueAt <= now);
+  const owedRows = rows.filter(model.isOwed);
+  const due = owedRows.filter(({ dueAt }) => dueAt === null || dueAt <= now);
   const since = due.map(({ owedSince, dueAt }) => dueAt !== null && dueAt > owedSince ? dueAt : owedSince);
   return {
     receiverKey,
     owed: due.length,
-    scheduled: owing.length - due.length,
-    claimed: owing.filter((row) => !model.isFree(row, now)).length,
-    lapsed: owing.filter((row) => row.leasedUntil !== null && model.isFree(row, now)).length,
+    scheduled: owedRows.length - due.length,
+    claimed: owedRows.filter((row) => !model.isFree(row, now)).length,
+    lapsed: owedRows.filter((row) => row.leasedUntil !== null && model.isFree(row, now)).length,
     dead: rows.filter(({ status }) => status === "dead").length,
     orphaned: rows.filter(({ status }) => status === "orphaned").length,
     oldestOwedSince: since.length === 0 ? null : since.reduce((one, other) => one < other ? one : other),

@@ -194,7 +194,7 @@ export class Model {
   }
 
   /** Unregistered receivers with deliveries overdue by the grace period. */
-  strangers(known: readonly string[], graceMs: number, now: Instant): string[] {
+  unlistedReceivers(known: readonly string[], graceMs: number, now: Instant): string[] {
     const since = now - BigInt(graceMs) * 1000n;
     const late = [...this.rows.values()].filter((row) => this.isOwed(row) && row.availableAt <= since);
     return [...new Set(late.map(({ receiver }) => receiver))].sort()

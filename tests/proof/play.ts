@@ -363,11 +363,11 @@ export class Play {
 
   async #endOrphans({ worker }: Of<"end orphans">): Promise<void> {
     const known = [...this.#known];
-    const strangers = await this.#storage.strangers(known, GRACE_MS, this.#now);
-    assert.deepEqual(strangers, this.#model.strangers(known, GRACE_MS, this.#now), "strangers");
-    const wanted = { receivers: strangers, limit: 100, dueForMs: GRACE_MS };
+    const unlisted = await this.#storage.strangers(known, GRACE_MS, this.#now);
+    assert.deepEqual(unlisted, this.#model.unlistedReceivers(known, GRACE_MS, this.#now), "unlisted receivers");
+    const wanted = { receivers: unlisted, limit: 100, dueForMs: GRACE_MS };
     const expected = this.#model.claimable(wanted, this.#now);
-    const request = { ...wanted, worker: this.#name(worker), receivers: leased(strangers), now: this.#now };
+    const request = { ...wanted, worker: this.#name(worker), receivers: leased(unlisted), now: this.#now };
     const claimed = await this.#storage.claim(request);
     this.#got(worker, expected, claimed);
     const settlement = this.#ending("orphaned");

@@ -114,7 +114,7 @@ export class Completer {
     } catch (error) {
       // A failed transaction rejects every later statement and must not commit, so retrying would never end.
       this.hasFailed = true;
-      await within.doom(error);
+      await within.markRollbackOnly(error);
       return [];
     }
   }

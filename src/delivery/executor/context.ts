@@ -227,7 +227,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     const reason = new LeaseLost(this.receiverKey, this.deliveryId);
     this.#attempt.interrupt({ kind: "lost", reason });
     // Force a rollback even if the receiver catches the error; otherwise the row's new owner would repeat the work.
-    await scope.doom(reason);
+    await scope.markRollbackOnly(reason);
     throw reason;
   }
 

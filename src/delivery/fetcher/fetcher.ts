@@ -256,12 +256,10 @@ export class Fetcher {
     // only if this process was able to announce for the whole period.
     if (this.#core.announcingForMs() < orphanAfterMs) return { rows: [], sentAt };
     await pauses.refreshForClaim();
-    const strangers = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
+    const unlisted = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
     // Events fired from SQL are never orphaned: they have no other delivery, and wait for a release that accepts them.
-    if (strangers.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
-    const active = pauses.unpaused(strangers, now()).filter((key) =>
-      key !== INTAKE_KEY && !pauses.hasPausedTarget(key)
-    );
+    if (unlisted.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
+    const active = pauses.unpaused(unlisted, now()).filter((key) => key !== INTAKE_KEY && !pauses.hasPausedTarget(key));
     const keys = await withoutForeignReceivers(this.#core, active);
     if (keys.length === 0) return { rows: [], sentAt };
     const receivers = keys.map((key) => ({ key, leaseMs: settings.leaseMs }));

@@ -16,10 +16,10 @@ export async function deferralFindings(
   relays: readonly LiveRelay[],
   pauses: PauseSnapshot,
 ): Promise<Finding[]> {
-  const owing = receivers.flatMap(({ receiverKey, oldestOwedSince }) =>
+  const backlogs = receivers.flatMap(({ receiverKey, oldestOwedSince }) =>
     oldestOwedSince === null ? [] : [{ receiverKey, sinceMs: dateOf(oldestOwedSince).getTime() }]
   );
-  return (await deferredBacklogs(core, owing, relays, pauses)).map(deferralFinding);
+  return (await deferredBacklogs(core, backlogs, relays, pauses)).map(deferralFinding);
 }
 
 function deferralFinding({ receiverKey, targets, waitedMs, cause }: DeferredBacklog): Finding {

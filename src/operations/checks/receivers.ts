@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
-import type { AnnouncedReceiver, Inspection, Owing } from "../../storage/contract/operations.ts";
+import type { AnnouncedReceiver, Inspection, OwedCount } from "../../storage/contract/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 
@@ -23,13 +23,13 @@ export function receiverFindings(inspection: Inspection, { registry, settings, i
 type Elsewhere = ReadonlyMap<string, readonly AnnouncedReceiver[]>;
 
 function orphanFindings(
-  { owing, announced, now }: Inspection,
+  { owing: owedCounts, announced, now }: Inspection,
   listed: Set<string>,
   elsewhere: Elsewhere,
   app: string,
 ): Finding[] {
   const owners = foreignReceivers(announced, app);
-  return [...sums(owing.filter(({ receiverKey }) => !listed.has(receiverKey)), (one) => one.receiverKey)]
+  return [...sums(owedCounts.filter(({ receiverKey }) => !listed.has(receiverKey)), (one) => one.receiverKey)]
     .map(([key, count]): Finding => {
       const owed = `${deliveriesAre(count)} owed to receiver "${key}"`;
       const by = elsewhere.get(key);
@@ -54,9 +54,13 @@ function orphanFindings(
     });
 }
 
-function eventFindings(owing: readonly Owing[], events: Core["registry"]["events"], elsewhere: Elsewhere): Finding[] {
+function eventFindings(
+  owedCounts: readonly OwedCount[],
+  events: Core["registry"]["events"],
+  elsewhere: Elsewhere,
+): Finding[] {
   // Deleted and erased events need no finding, because relays cancel their deliveries.
-  const unknown = owing.filter(({ eventName: name }) =>
+  const unknown = owedCounts.filter(({ eventName: name }) =>
     name !== null && !events.has(name) && !name.endsWith(ERASED_SUFFIX)
   );
   // Another application sharing these tables may have its own events.
@@ -107,8 +111,8 @@ function describeProcess({ app, release, lastSeen }: AnnouncedReceiver, now: big
   return `${which}, seen ${formatDuration(Number((now - lastSeen) / 1000n))} ago`;
 }
 
-function sums(owing: readonly Owing[], by: (one: Owing) => string): Map<string, number> {
+function sums(owedCounts: readonly OwedCount[], by: (one: OwedCount) => string): Map<string, number> {
   const all = new Map<string, number>();
-  for (const one of owing) all.set(by(one), (all.get(by(one)) ?? 0) + one.deliveries);
+  for (const one of owedCounts) all.set(by(one), (all.get(by(one)) ?? 0) + one.deliveries);
   return all;
 }

@@ -80,7 +80,7 @@ export interface Parking {
 }
 
 /** Details recorded for a dead message. */
-export interface Burial {
+export interface DeadMessageDetails {
   /** Attempts recorded. */
   readonly attempts: number;
   /** The attempt limit. */
@@ -291,7 +291,7 @@ export interface StorageInbox {
    *
    * @returns false for a duplicate
    */
-  bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean>;
+  bury(message: KeptMessage, details: DeadMessageDetails, now?: Instant): Promise<boolean>;
 
   /**
    * Returns a `DatabaseUnreachable` if the transaction failed because of the database. May be called after the

@@ -218,8 +218,8 @@ export interface DeadRows {
   readonly live: number;
 }
 
-/** Deliveries that are owed, by receiver and event. */
-export interface Owing {
+/** The number of owed deliveries of one receiver and event. */
+export interface OwedCount {
   /** The receiver's key. */
   readonly receiverKey: string;
   /** Null when the event was deleted by hand. */
@@ -247,7 +247,7 @@ export interface Inspection {
   /** How full the notification queue is, from 0 to 1. */
   readonly notifyQueueUsage: number | null;
   /** Owed counts, ordered by receiver key and event name. Reads only owed rows. */
-  readonly owing: readonly Owing[];
+  readonly owing: readonly OwedCount[];
   /** All announced receivers, ordered by key and app. */
   readonly announced: readonly AnnouncedReceiver[];
 }

@@ -282,12 +282,12 @@ export interface Storage<Client = unknown> {
    * an earlier row has appeared since. A key is skipped while it has a row under a live lease or locked by a receiver's
    * transaction, and while a dead row blocks it.
    *
-   * Ignores rows without an order key (see `giveOrder`). Never waits for a lock, and may return nothing during a
+   * Ignores rows that have yet to be assigned an order key. Never waits for a lock, and may return nothing during a
    * concurrent claim for the same receiver.
    */
   claimOrdered(request: ClaimOrderedRequest, within?: StorageTransaction): Promise<Heads>;
   /**
-   * Backfills order keys on owed rows that were written by a process in which the receiver was not ordered.
+   * Assigns order keys to owed rows that were written by a process in which the receiver was not ordered.
    *
    * @returns the number of rows updated, at most 1,000
    */
@@ -368,8 +368,8 @@ export interface Storage<Client = unknown> {
     isForClaim?: boolean,
   ): Promise<ReadonlyMap<string, Position>>;
   /**
-   * Finds receivers that no process seems to register, so that their deliveries can be orphaned. Returns the keys that
-   * are not in `known`, have had a row due for at least `graceMs`, and were not announced in that time.
+   * Finds unlisted receivers, which no process seems to list, so that their deliveries can be orphaned. Returns the
+   * keys that are not in `known`, have had a row due for at least `graceMs`, and were not announced in that time.
    */
   strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]>;
   /** Records that this process registers these receivers, so that other processes do not orphan their deliveries. */

@@ -106,8 +106,8 @@ async function insert(
     result.status === "fulfilled" && result.value > 0;
   if (results.every(hasWritten)) return;
 
-  // The application may catch the error and commit, so no part of the fire may remain. If it cannot be deleted, `doom`
-  // keeps the transaction from committing.
+  // The application may catch the error and commit, so no part of the fire may remain. If it cannot be deleted, the
+  // transaction becomes rollback-only.
   if (results.slice(0, eventInserts.length).every(hasWritten)) {
     await retract(session, tables, events.map(({ id }) => id)).catch(() => tx.doom());
   } else if (results.some(hasWritten)) await tx.doom();

@@ -26,8 +26,8 @@ import { targetQueries } from "./statements/targets.ts";
 
 /** The quick queries on which delivery depends, and which must not wait for receivers' transactions. */
 const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
-  "strangers",
-  "giveOrder",
+  "unlistedReceivers",
+  "assignOrderKeys",
   "releaseUnknown",
   "readLimits",
   "writeLimits",

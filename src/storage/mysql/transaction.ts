@@ -40,7 +40,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   #client: Tx | undefined;
   /** Once the scope has ended, the message with which its statements fail. */
   #refusal: string | null = null;
-  #isDoomed = false;
+  #isRollbackOnly = false;
   #openSavepoints = 0;
 
   constructor(
@@ -155,7 +155,9 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   get failure(): StatementFailure | undefined {
     const failed = this.#transaction instanceof ManagedTransaction ? this.#transaction.failure : undefined;
     if (failed !== undefined) return failed;
-    if (this.#isDoomed) return { cause: new Error("Cannot commit: the transaction was refused while it was open") };
+    if (this.#isRollbackOnly) {
+      return { cause: new Error("Cannot commit: the transaction was refused while it was open") };
+    }
     if (this.#openSavepoints === 0) return undefined;
     return { cause: new TypeError("Cannot commit: a nested transaction is still running; await it") };
   }
@@ -276,9 +278,10 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     }
   }
 
+  /** Marks this scope as rollback-only. */
   async doom(): Promise<void> {
-    this.#isDoomed = true;
-    if (this.#transaction instanceof JoinedTransaction && !this.#outer) await this.#transaction.doom();
+    this.#isRollbackOnly = true;
+    if (this.#transaction instanceof JoinedTransaction && !this.#outer) await this.#transaction.markRollbackOnly();
   }
 
   get #whyRefused(): string | null {

@@ -1,7 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import type {
-  Burial,
   ClaimedMessage,
+  DeadMessageDetails,
   InboxClaim,
   InboxMessage,
   InboxSettlement,
@@ -64,8 +64,8 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     return await super.park(message, await this.#storable(parking), now);
   }
 
-  override async bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean> {
-    return await super.bury(message, await this.#storable(burial), now);
+  override async bury(message: KeptMessage, details: DeadMessageDetails, now?: Instant): Promise<boolean> {
+    return await super.bury(message, await this.#storable(details), now);
   }
 
   async claim({ exceptTopics = [], ...claim }: InboxClaim, now?: Instant): Promise<ClaimedMessage[]> {

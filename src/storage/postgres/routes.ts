@@ -67,7 +67,7 @@ const QUERY_ROUTES: readonly { readonly route: Route; readonly queries: readonly
   {
     route: RELAY_ROUTE,
     queries: [
-      "strangers", "giveOrder", "releaseUnknown",
+      "unlistedReceivers", "assignOrderKeys", "releaseUnknown",
       "readLimits", "writeLimits", "writeTargetLimits", "hasPauses", "writePause",
       "hasTargetIndexes", "recentTargets", "sweepTargets",
     ],

@@ -134,10 +134,10 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return await scopes.opened(this.joined.savepoint((inner) => scopes.runCallback(() => run(inner))));
   }
 
-  /** Aborts the transaction on the server with a statement that fails, so that its owner cannot commit it. */
+  /** Marks the transaction as rollback-only: a statement that fails aborts it, so that its owner cannot commit it. */
   async doom(): Promise<void> {
     try {
-      await query(runOn(this.#joined, false), this.#statements.doom, { mark: this.mark(false) });
+      await query(runOn(this.#joined, false), this.#statements.markRollbackOnly, { mark: this.mark(false) });
     } catch {
       // The statement is meant to fail.
     }

@@ -1,8 +1,8 @@
 import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
 import type {
-  Burial,
   ConsumerHealthRecord,
+  DeadMessageDetails,
   DeadMessageRecord,
   DeadReason,
   GapRecord,
@@ -79,8 +79,8 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
     return inserted.length > 0;
   }
 
-  async bury(message: KeptMessage, burial: Burial, now?: Instant): Promise<boolean> {
-    const { attempts, maxAttempts, reason, error, failure } = burial;
+  async bury(message: KeptMessage, details: DeadMessageDetails, now?: Instant): Promise<boolean> {
+    const { attempts, maxAttempts, reason, error, failure } = details;
     const inserted = await this.#runner.on("dead-letter a message")
       .run("buryMessage", { ...message, attempts, maxAttempts, reason, error, failure, now });
     return inserted.length > 0;

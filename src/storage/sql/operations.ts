@@ -318,16 +318,16 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
         select delivery.receiver_key, ${eventColumnOf(db, "delivery", "name")} as event_name
         from ${source}`;
     // Counts the owed deliveries by receiver and event name.
-    const owing = await reader.rows({
+    const owedCounts = await reader.rows({
       sql: (columns) =>
         sql`
           select ${columns}
-          from (${db.perReceiver("owed", withEventNames)}) owing
-          group by owing.receiver_key, owing.event_name
-          order by owing.receiver_key, owing.event_name`,
+          from (${db.perReceiver("owed", withEventNames)}) per_receiver
+          group by per_receiver.receiver_key, per_receiver.event_name
+          order by per_receiver.receiver_key, per_receiver.event_name`,
       columns: {
-        receiverKey: text("owing.receiver_key"),
-        eventName: nullable(text("owing.event_name")),
+        receiverKey: text("per_receiver.receiver_key"),
+        eventName: nullable(text("per_receiver.event_name")),
         deliveries: integer("count(*)"),
       },
     });
@@ -345,7 +345,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
         lastSeen: instant("receiver.last_seen"),
       },
     });
-    return { owing, announced };
+    return { owing: owedCounts, announced };
   }
 }
 

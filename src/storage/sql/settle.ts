@@ -5,7 +5,7 @@
  */
 import type { Instant } from "../../util/instant.ts";
 import type { NewFailure } from "../contract/failures.ts";
-import type { Burial, DeadReason, InboxSettlement, Parking } from "../contract/inbox.ts";
+import type { DeadMessageDetails, DeadReason, InboxSettlement, Parking } from "../contract/inbox.ts";
 import type { Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
 
 /** A unique string for a claim. No two claims of a row share a timestamp. */
@@ -189,7 +189,7 @@ export const FIRST_FAILURES_KEPT = 2;
 export const REQUIRE_FAILURES_COLUMN = "failures = failures";
 
 /** The history entry that an outcome adds, as JSON. */
-export function failureJson(outcome: Settlement | InboxSettlement | Parking | Burial): string | null {
+export function failureJson(outcome: Settlement | InboxSettlement | Parking | DeadMessageDetails): string | null {
   const { failure } = outcome as { readonly failure?: NewFailure };
   return failure === undefined ? null : JSON.stringify(failure);
 }

@@ -48,7 +48,7 @@ import type { StorageWaits } from "../contract/waits.ts";
 import { waitsOn } from "./waits.ts";
 import { missedEventsOn } from "./missed_events.ts";
 
-/** Rows that one `giveOrder` changes. */
+/** How many order keys one statement assigns. */
 const ORDERED_ROWS = 1000;
 
 /**
@@ -137,7 +137,8 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
 
   async giveOrder(receivers: readonly string[]): Promise<number> {
     if (receivers.length === 0) return 0;
-    return (await this.#runner.on("order deliveries").run("giveOrder", { receivers, limit: ORDERED_ROWS })).length;
+    return (await this.#runner.on("order deliveries").run("assignOrderKeys", { receivers, limit: ORDERED_ROWS }))
+      .length;
   }
 
   async releaseUnknown(worker: string, held: readonly string[]): Promise<number> {
@@ -145,7 +146,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   }
 
   async strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]> {
-    const rows = await this.#runner.on("find unknown receivers").run("strangers", { known, graceMs, now });
+    const rows = await this.#runner.on("find unknown receivers").run("unlistedReceivers", { known, graceMs, now });
     return rows.map(({ receiverKey }) => receiverKey);
   }
 

@@ -39,13 +39,13 @@ export function waitsOn(runner: Runner): StorageWaits {
               select ${eventColumnOf(db, "examined", "name")} as event_name,
                 ${eventColumnOf(db, "examined", "version")} as version
               from (${examinedRows(receiverKey, now)}) examined
-            ) owing
-            where owing.event_name is not null
-            group by owing.event_name, owing.version
-            order by owing.event_name, owing.version`,
+            ) waiting
+            where waiting.event_name is not null
+            group by waiting.event_name, waiting.version
+            order by waiting.event_name, waiting.version`,
         columns: {
-          eventName: text("owing.event_name"),
-          version: integer("owing.version"),
+          eventName: text("waiting.event_name"),
+          version: integer("waiting.version"),
           deliveries: integer("count(*)"),
         },
       }),

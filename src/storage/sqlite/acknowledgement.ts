@@ -138,7 +138,9 @@ class SavepointAcknowledgement<Tx> implements Acknowledgement<Tx> {
     if (fenced.some(isSuccess)) {
       const { failure } = this.tx.state;
       if (failure) throw new WorkFailed(failure.cause);
-      if (this.tx.isDoomed) throw new WorkFailed(new Error("What was fired in the receiver's transaction was refused"));
+      if (this.tx.isRollbackOnly) {
+        throw new WorkFailed(new Error("What was fired in the receiver's transaction was refused"));
+      }
       if (this.#successAhead !== null) {
         const { fence } = this.#successAhead;
         if (!isForgotten(this.#successAhead) && needsFreshTimestamp(this.#openedAt)) {

@@ -53,7 +53,7 @@ export function appendSync(
     try {
       if (tx.isOpen) tx.runSync(deletesOf(sql, events.map(({ id }) => id)));
     } catch {
-      // The driver rolls back before `doom` returns its promise.
+      // The driver rolls back before this call returns its promise.
       tx.doom().catch(() => {});
     }
     throw error;

@@ -36,7 +36,7 @@ import { scriptOf } from "./migrations/migrator.ts";
 import { SqliteOperations } from "./operations.ts";
 import { SqliteRunner } from "./runner.ts";
 import { settleAll, settleAllIn, settleIn } from "./settle.ts";
-import { doomed, SqliteTransaction } from "./transaction.ts";
+import { rollbackOnlyError, SqliteTransaction } from "./transaction.ts";
 import { releaseSharedTimer } from "../../util/shared_timer.ts";
 
 /** Implements `Storage` on SQLite. Methods that need more than a statement or two delegate to sibling modules. */
@@ -80,7 +80,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     const tx = SqliteTransaction.own(own.open);
     try {
       const result = await own.during(() => work(tx));
-      if (tx.isDoomed) throw doomed("transaction");
+      if (tx.isRollbackOnly) throw rollbackOnlyError("transaction");
       await own.commit();
       return result;
     } catch (error) {

@@ -30,7 +30,7 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
   readonly acknowledges: readonly Fence[];
   readonly #root: Root<Tx>;
   readonly #outer: SqliteTransaction<Tx> | undefined;
-  #isDoomed = false;
+  #isRollbackOnly = false;
 
   private constructor(root: Root<Tx>, outer?: SqliteTransaction<Tx>, acknowledged: readonly Fence[] = []) {
     this.acknowledges = [...outer?.acknowledges ?? [], ...acknowledged];
@@ -78,8 +78,8 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     return this.state.foreignSavepoints.wereSet;
   }
 
-  get isDoomed(): boolean {
-    return this.#isDoomed;
+  get isRollbackOnly(): boolean {
+    return this.#isRollbackOnly;
   }
 
   /** Creates a nested scope with its own handle, optionally acknowledging claims. */
@@ -118,7 +118,7 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     const inner = this.scope();
     try {
       const result = await work(inner);
-      if (inner.isDoomed) throw doomed("savepoint");
+      if (inner.isRollbackOnly) throw rollbackOnlyError("savepoint");
       await this.releaseSavepoint(name);
       inner.state.mergeIntoOuter();
       return result;
@@ -156,9 +156,9 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     if (this.#root.open.isOpen) await this.releaseSavepoint(name);
   }
 
-  /** Prevents a commit. Our own scopes roll back when they end; a joined transaction is rolled back immediately. */
+  /** Marks this scope as rollback-only. Our own scopes roll back when they end, and a joined transaction at once. */
   async doom(): Promise<void> {
-    this.#isDoomed = true;
+    this.#isRollbackOnly = true;
     const { open, isForeign } = this.#root;
     if (!isForeign || this.#outer) return;
     await open.rollback();
@@ -166,8 +166,8 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
   }
 }
 
-/** Thrown instead of committing a scope on which `doom` was called. */
-export function doomed(what: "transaction" | "savepoint"): Error {
+/** Thrown instead of committing a rollback-only scope. */
+export function rollbackOnlyError(what: "transaction" | "savepoint"): Error {
   return new Error(`Cannot commit the ${what}: it was refused while it was open, and has been rolled back`);
 }
 

@@ -268,11 +268,11 @@ describe("topics on the Kafka mock", () => {
     await using place = new Fixture();
     await using one = await worker(place, "search");
     await place.producer.connect();
-    const strangers = [
+    const foreignMessages = [
       { key: "k", value: null, headers: { a: ["1", "2"] } },
       { key: "k", value: "no JSON", headers: {} },
     ];
-    await place.producer.send({ topic: `${place.prefix}order.placed`, messages: strangers });
+    await place.producer.send({ topic: `${place.prefix}order.placed`, messages: foreignMessages });
     await waitFor(() => one.taken.length === 2, { what: "both" });
     assert.deepEqual(one.taken.map(({ id, key, headers, body }) => [id, key, headers, body.length]), [
       [null, "k", { a: "1" }, 0],

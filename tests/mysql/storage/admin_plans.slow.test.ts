@@ -49,7 +49,7 @@ const BOUNDED: Calls = {
   findEvents: (storage) => storage.findEvents({ ids: [eventId(5), eventId(6)] }),
   "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: eventId(5) }),
   "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "5" }),
-  strangers: (storage) => storage.strangers([], 0),
+  unlistedReceivers: (storage) => storage.strangers([], 0),
   ended: ({ operations }) => operations.ended({ status: "dead", limit: 5 }),
   "ended of a receiver": ({ operations }) => operations.ended({ status: "dead", receiverKey: "mail", limit: 5 }),
   "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
@@ -105,7 +105,7 @@ const OF_THE_BACKLOG: Calls = {
   "cancellable by name": ({ operations }) => operations.cancellable({ eventName: "orders.placed", limit: 5 }),
   countByStatus: ({ operations }) => operations.eventLog!.countByStatus({ eventName: "orders.placed" }),
   claimed: ({ backlog }) => backlog!.claimed(["mail", "stock"]),
-  giveOrder: (storage) => storage.giveOrder(["mail"]),
+  assignOrderKeys: (storage) => storage.giveOrder(["mail"]),
   releaseUnknown: (storage) => storage.releaseUnknown("worker", []),
 };
 

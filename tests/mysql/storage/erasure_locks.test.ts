@@ -73,8 +73,8 @@ describe("an erasure beside locks on MySQL", () => {
     await using given = await openLocks();
     const { storage } = given;
     const message = { consumer: "billing", messageId: "1", topic: "users", version: 1, key: "key-zoe" };
-    const burial = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
-    await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, burial);
+    const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
+    await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
     await storage.transaction((tx) => storage.inbox.rank(tx, message, 1n));
     const outbox = outboxOf(given);
     await given.rival(async (say) => {

@@ -176,8 +176,8 @@ describe("stored messages on MySQL", () => {
     for (const [n, error] of errors.entries()) {
       const name = `${"\u4e2d".repeat(254)}${["a", "A", "\u00e1"][n]}`;
       const kept = { consumer: "billing", messageId: name, topic: name, version: 1, key: name, headers: {} };
-      const burial = { attempts: 1, maxAttempts: 1, reason: "permanent", error } as const;
-      assert.equal(await given.storage.inbox.bury({ ...kept, body: new Uint8Array() }, burial), true);
+      const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error } as const;
+      assert.equal(await given.storage.inbox.bury({ ...kept, body: new Uint8Array() }, asDead), true);
     }
     // Examples are split by id, which would keep the errors apart anyway.
     await given.query("update owed_dead_messages set id = id * 20 order by id desc");

@@ -57,8 +57,8 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, "pg", 6);
       const { storage } = given;
       const message = { consumer: "billing", messageId: "1", topic: "users", version: 1, key: "zoe" };
-      const burial = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
-      await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, burial);
+      const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
+      await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
       await storage.transaction((tx) => storage.inbox.rank(tx, message, 1n));
       const outbox = createOutbox({ storage, receivers: [] });
       await given.begin(async (client) => {

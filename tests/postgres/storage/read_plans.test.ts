@@ -110,9 +110,9 @@ for (const { version, url } of postgresUrls()) {
 
       it(`check reads only owed rows and their events; statistics ${statistics}`, async () => {
         const sent = await allSentToPostgres(place.url, place.schema, ({ operations }) => operations.inspect());
-        const [owing, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
+        const [counting, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
         assert.deepEqual(others, []);
-        const reads = await readsBy(owing!);
+        const reads = await readsBy(counting!);
         assert.deepEqual([...reads.keys()].sort(), ["deliveries_owed", "events_pkey"], [...reads].join(" "));
         assert.ok(reads.get("deliveries_owed")! <= OWED + 2 * KEYS + 1, `${reads.get("deliveries_owed")} owed`);
         assert.equal(reads.get("events_pkey"), OWED);

@@ -14,7 +14,7 @@ export const secret = `whsec_${btoa("a secret of 24 bytes....")}`;
 const HANG_LIMIT = { seconds: HANG_LIMIT_MS / 1000 };
 
 /** An outbox that owes `count` webhooks to one customer. Their totals are "0 €", "1 €" and so on. */
-export async function owingWebhooks(
+export async function withOwedWebhooks(
   cleanup: AsyncDisposableStack,
   endpoint: WebhookEndpoint,
   count: number,
@@ -25,15 +25,20 @@ export async function owingWebhooks(
   const { endpoints, InvoicePaid, webhooks } = await import(path);
   endpoints.set("acme", endpoint);
   const invoices = Array.from({ length: count }, (_, n) => ({ customerId: "acme", total: `${n} €` }));
-  return await owing(cleanup, webhooks, InvoicePaid, invoices);
+  return await withOwedDeliveries(cleanup, webhooks, InvoicePaid, invoices);
 }
 
 /** An outbox that owes `count` calls by the recipe for 429, to a mail service at `origin`. */
-export async function owingReceipts(cleanup: AsyncDisposableStack, origin: string, count: number): Promise<Outbox> {
+export async function withOwedReceipts(cleanup: AsyncDisposableStack, origin: string, count: number): Promise<Outbox> {
   const { path } = cleanup.use(writeExample("docs/guides/retries.md", "Stop retrying, or choose when to retry"));
   adapt(path, "https://mail.example", origin);
   const { OrderPlaced, receipt } = await import(path);
-  return await owing(cleanup, receipt, OrderPlaced, Array.from({ length: count }, (_, orderId) => ({ orderId })));
+  return await withOwedDeliveries(
+    cleanup,
+    receipt,
+    OrderPlaced,
+    Array.from({ length: count }, (_, orderId) => ({ orderId })),
+  );
 }
 
 /** Replaces a text in an example, and exports its constants. */
@@ -43,7 +48,7 @@ function adapt(path: string, text: string, replacement: string): void {
   writeFileSync(path, code.replaceAll(text, replacement).replace(/^const /gm, "export const "));
 }
 
-async function owing(
+async function withOwedDeliveries(
   cleanup: AsyncDisposableStack,
   receiver: Receiver,
   Event: EventDefinition<unknown>,

@@ -10,7 +10,7 @@ import { withBody } from "../../support/http_server.ts";
 import { type Nginx, startNginx } from "../../support/nginx.ts";
 import { startRelay } from "../../support/relay.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
-import { owingReceipts, owingWebhooks, secret } from "./guides.ts";
+import { secret, withOwedReceipts, withOwedWebhooks } from "./guides.ts";
 
 const LIMITS: Record<string, string> = {
   limit_req: "limit_req_zone $binary_remote_addr zone=one:1m rate=20r/s; limit_req zone=one burst=10 nodelay;",
@@ -49,7 +49,7 @@ for (const [name, limits] of Object.entries(LIMITS)) {
     await using cleanup = new AsyncDisposableStack();
     const logs = await recordLogs();
     const { nginx, handled } = await startPartner(cleanup, limits);
-    const outbox = await owingWebhooks(cleanup, { url: nginx.url, secret }, WEBHOOKS);
+    const outbox = await withOwedWebhooks(cleanup, { url: nginx.url, secret }, WEBHOOKS);
     await using relay = await startRelay(outbox);
 
     await waitFor(() => {
@@ -75,7 +75,7 @@ for (const [name, limits] of Object.entries(LIMITS)) {
     await using cleanup = new AsyncDisposableStack();
     const logs = await recordLogs();
     const { nginx, handled } = await startPartner(cleanup, `${limits} ${name}_status 429;`);
-    await using relay = await startRelay(await owingReceipts(cleanup, nginx.url, RECEIPTS));
+    await using relay = await startRelay(await withOwedReceipts(cleanup, nginx.url, RECEIPTS));
     await waitFor(() => handled.length >= RECEIPTS, { what: "each receipt to arrive" });
     const { succeeded } = await relay.stop();
     assert.deepEqual([succeeded, handled.length, new Set(handled).size], [RECEIPTS, RECEIPTS, RECEIPTS]);

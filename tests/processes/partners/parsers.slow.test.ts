@@ -9,7 +9,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { freePort } from "../../support/free_port.ts";
 import { startProcess, whenReady } from "../../support/processes.ts";
-import { owingWebhooks, secret } from "./guides.ts";
+import { secret, withOwedWebhooks } from "./guides.ts";
 
 const TOTALS = Array.from({ length: 10 }, (_, n) => `${n} €`);
 /** Undoes the guide's header. */
@@ -42,7 +42,9 @@ async function startCustomer(cleanup: AsyncDisposableStack, framework: string, s
 /** Returns how many webhooks succeeded, and the totals that the customer read. */
 async function deliver(url: string, headers: Record<string, string> = {}): Promise<[number, string[]]> {
   await using cleanup = new AsyncDisposableStack();
-  const { succeeded = 0 } = await deliverPending(await owingWebhooks(cleanup, { url, secret, headers }, TOTALS.length));
+  const { succeeded = 0 } = await deliverPending(
+    await withOwedWebhooks(cleanup, { url, secret, headers }, TOTALS.length),
+  );
   return [succeeded, await (await fetch(url)).json()];
 }
 

@@ -70,7 +70,7 @@ function onPostgres(): [object, object[]] {
       turnStatements(schema),
       handOverStatements(schema),
       followerStatements(schema),
-      { nextDueInOrder: all.nextDueInOrder, giveOrder: all.giveOrder },
+      { nextDueInOrder: all.nextDueInOrder, assignOrderKeys: all.assignOrderKeys },
       settleOnPostgres(schema),
       acknowledgeOnPostgres(schema),
       reopenOnPostgres(schema),

@@ -103,7 +103,7 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/transaction.ts", SUITE, [
     [
       "MySQL: a vetoed transaction does not commit",
-      "this.#isDoomed = true;",
+      "this.#isRollbackOnly = true;",
       "",
       "an aborted transaction does not commit",
     ],

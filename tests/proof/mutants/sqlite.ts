@@ -17,7 +17,12 @@ export const sqliteMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
     ["SQLite: a failed fire deletes its event", "if (written?.length)", "if (false)", "no event"],
-    ["SQLite: a failed fire that cannot be undone dooms", ".catch(() => tx.doom())", ".catch(() => {})", "rolls the"],
+    [
+      "SQLite: a failed fire that cannot be undone prevents the commit",
+      ".catch(() => tx.doom())",
+      ".catch(() => {})",
+      "rolls the",
+    ],
   ]),
   ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/firing/fire_sync.test.ts", [
     [
@@ -26,7 +31,12 @@ export const sqliteMutants: readonly Mutant[] = [
       "if (false) tx.runSync(",
       "deletes an",
     ],
-    ["SQLite: a failed fireSync that cannot be undone dooms", "tx.doom().catch(() => {});", "", "cannot delete"],
+    [
+      "SQLite: a failed fireSync that cannot be undone prevents the commit",
+      "tx.doom().catch(() => {});",
+      "",
+      "cannot delete",
+    ],
     [
       "SQLite: a failed fire on a synchronous driver does not yield",
       "if (tx.isSynchronous)",

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import type { Owing } from "../../../src/storage/contract/operations.ts";
+import type { OwedCount } from "../../../src/storage/contract/operations.ts";
 import { OWED, SETTLED } from "../../../src/storage/contract/states.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { dialectOf, dropIndex } from "./dialect.ts";
 import type { Cases } from "./given.ts";
 import { dead, orphaned, retryIn, succeeded } from "./samples.ts";
 
-const named = ({ receiverKey, eventName, deliveries }: Owing) => `${receiverKey} ${eventName} ${deliveries}`;
+const named = ({ receiverKey, eventName, deliveries }: OwedCount) => `${receiverKey} ${eventName} ${deliveries}`;
 
 export const inspectCases: Cases = {
   "a migrated database lacks nothing": async (given) => {

@@ -45,7 +45,7 @@ import { settleCases } from "./settle.ts";
 import { settleWithinCases } from "./settle_within.ts";
 import { stateCases } from "./states.ts";
 import { successCases } from "./successes.ts";
-import { strangerCases } from "./strangers.ts";
+import { unlistedReceiverCases } from "./unlisted_receivers.ts";
 import { takeCases } from "./take.ts";
 import { transactionCases } from "./transactions.ts";
 import { valueCases } from "./values.ts";
@@ -80,7 +80,7 @@ export const verbs: Readonly<Record<string, Cases>> = {
   firstDue: firstDueCases,
   nextDue: nextDueCases,
   nextDueInOrder: nextDueInOrderCases,
-  strangers: strangerCases,
+  unlistedReceivers: unlistedReceiverCases,
   announce: announceCases,
   health: healthCases,
   reopen: reopenCases,

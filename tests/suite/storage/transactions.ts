@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, anEvent, range } from "./samples.ts";
 import { takeTime } from "../../support/wait_for.ts";
-import { DOOMED, missingTable } from "../../support/database_errors.ts";
+import { missingTable, ROLLBACK_ONLY } from "../../support/database_errors.ts";
 
 async function names(given: Given): Promise<string[]> {
   return (await given.storage.findEvents({})).map(({ name }) => name).sort();
@@ -185,7 +185,7 @@ export const transactionCases: Cases = {
       await given.note(tx.client, "work");
       await tx.doom();
     });
-    await assert.rejects(change, DOOMED);
+    await assert.rejects(change, ROLLBACK_ONLY);
     assert.deepEqual(await given.notes(), []);
   },
 
@@ -205,7 +205,7 @@ export const transactionCases: Cases = {
           await given.note(inner.client, "inner");
           await inner.doom();
         }),
-        DOOMED,
+        ROLLBACK_ONLY,
       );
     });
     assert.deepEqual(await given.notes(), ["outer"]);

@@ -18,6 +18,7 @@ export function transactionEnded(what: string): TypeError {
 /** The scope of one of our own transactions, whose guarded connection an ORM may reveal only asynchronously. */
 export interface OwningScope {
   readonly isOpen: boolean;
+  /** Marks the scope as rollback-only. */
   doom(): Promise<void>;
 }
 
@@ -98,7 +99,7 @@ export class JoinedTransaction {
    * Rolls back, and leaves a read-only transaction for the application to end, so that its later writes fail instead of
    * committing one by one.
    */
-  async doom(): Promise<void> {
+  async markRollbackOnly(): Promise<void> {
     if (this.#watched === undefined) await this.ready.catch(() => {});
     if (this.#owner) return await this.#owner.doom();
     if (this.#watched?.isEnding ?? true) return;

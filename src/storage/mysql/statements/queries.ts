@@ -41,7 +41,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      * Grouping by the index's first columns allows a loose index scan: one lookup per receiver, however many deliveries
      * it has.
      */
-    async strangers(session, { known, graceMs, now }) {
+    async unlistedReceivers(session, { known, graceMs, now }) {
       const graceStart = sql`${clock(now)} - ${micros(graceMs)}`;
       const unannounced = await select(session, {
         sql: (columns) =>
@@ -122,7 +122,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Finds the deliveries without locks, then
      * locks them by id and checks them again. Skips locked rows.
      */
-    async giveOrder(session, { receivers, limit }) {
+    async assignOrderKeys(session, { receivers, limit }) {
       const lacksOrderKey = raw("delivery.phase = 'owed' and delivery.order_key is null");
       const found = await select(session, {
         sql: (columns) =>

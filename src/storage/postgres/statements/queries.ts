@@ -32,8 +32,8 @@ export function queryStatements(owed: string) {
      * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing. The
      * CTE is a skip scan: one index lookup finds each receiver's oldest owed delivery, however many it has.
      */
-    strangers: statement({
-      name: "strangers",
+    unlistedReceivers: statement({
+      name: "unlisted_receivers",
       parameters: { known: parameter.array("text"), graceMs: parameter.duration, now: parameter.clock },
       sql: ({ known, graceMs, now }, columns) => `
         with recursive oldest_per_receiver as (
@@ -121,8 +121,8 @@ export function queryStatements(owed: string) {
      * Fills in missing ordering keys, which must equal those of `orderKeyOf`. Skips locked rows. A leased row also gets
      * a `running_key`, so that claims see it as started.
      */
-    giveOrder: statement({
-      name: "give_order",
+    assignOrderKeys: statement({
+      name: "assign_order_keys",
       parameters: { receivers: parameter.array("text"), limit: parameter.integer },
       sql: ({ receivers, limit }) => `
         with locked as materialized (

@@ -110,8 +110,8 @@ export function statementsOf(name: string) {
      * Makes the transaction unable to commit. Plain SQL cannot raise an error, so this casts a message to an integer.
      * It does nothing if it arrives late, in a transaction other than the marked one.
      */
-    doom: statement({
-      name: "doom",
+    markRollbackOnly: statement({
+      name: "mark_rollback_only",
       parameters: { mark: MARK },
       sql: ({ mark }) => `
         select (

@@ -14,7 +14,7 @@ export interface OutboxQueries {
    * The receivers that seem to have been removed from the application: they are not `known` to this process, no process
    * has announced them within `graceMs`, and one of their deliveries has been due for at least that long.
    */
-  strangers: Query<{ known: List; graceMs: number; now: Now }, { receiverKey: string }>;
+  unlistedReceivers: Query<{ known: List; graceMs: number; now: Now }, { receiverKey: string }>;
 
   /** Records that a release of an app lists these receivers, and deletes its other releases' expired announcements. */
   announce: Query<{ receivers: List; app: string; release: string; now: Now }>;
@@ -26,7 +26,7 @@ export interface OutboxQueries {
    * Fills in the ordering key of owed deliveries that were fired before their receiver became ordered. Returns one row
    * for each. On Postgres, `limit` applies to each receiver.
    */
-  giveOrder: Query<{ receivers: List; limit: number }>;
+  assignOrderKeys: Query<{ receivers: List; limit: number }>;
 
   /**
    * Releases a worker's claims other than `heldIds`, and returns one row for each. After a lost connection, a claim may

@@ -257,7 +257,7 @@ export function orderedStatements(tables: Tables) {
       columns: ({ now }) => ({ waitMicros: nullable(integer(`max(0, min(claimable_at) - ${now})`)) }),
     }),
 
-    /** Returns a row if `giveOrder` has anything to do. Unlike that statement, it needs no write lock. */
+    /** Returns a row if `assignOrderKeys` has anything to do. Unlike that statement, it needs no write lock. */
     lacksOrder: statement({
       parameters: { receivers: parameter.list },
       sql: ({ receivers }) => `
@@ -269,7 +269,7 @@ export function orderedStatements(tables: Tables) {
     }),
 
     /** Fills in missing ordering keys, which must equal those of `orderKeyOf`. `not indexed` finds rows by their id. */
-    giveOrder: statement({
+    assignOrderKeys: statement({
       parameters: { receivers: parameter.list, limit: parameter.integer },
       sql: ({ receivers, limit }) => `
         update ${deliveries} as delivery not indexed

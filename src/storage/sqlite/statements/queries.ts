@@ -32,7 +32,7 @@ export function queryStatements({ events, deliveries, receivers: announcements, 
      * Finds the receivers that have overdue deliveries, and that no process has announced lately. The CTE is a skip
      * scan: one index lookup per receiver, however many deliveries it has. Its last row is null.
      */
-    strangers: statement({
+    unlistedReceivers: statement({
       parameters: { known: parameter.list, graceMs: parameter.duration, now: parameter.clock },
       sql: ({ known, graceMs, now }, columns) => `
         with recursive with_backlog (receiver_key) as (

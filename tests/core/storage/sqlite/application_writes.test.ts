@@ -41,9 +41,9 @@ describe("libSQL: background writes never block the application", () => {
         assert.equal(rows.length, 6);
         await storage.renew(rows.map(({ fence }) => ({ fence, leaseMs: 60_000 })));
         await storage.settle(rows.map(({ fence }) => ({ fence, settlement: { kind: "succeeded" } })));
-        const burial = { attempts: 1, maxAttempts: 1, reason: "exhausted", error: "failed" } as const;
-        assert.equal(await storage.inbox.bury(aMessage("a"), burial), true);
-        assert.equal(await storage.inbox.bury(aMessage("a"), burial), false);
+        const asDead = { attempts: 1, maxAttempts: 1, reason: "exhausted", error: "failed" } as const;
+        assert.equal(await storage.inbox.bury(aMessage("a"), asDead), true);
+        assert.equal(await storage.inbox.bury(aMessage("a"), asDead), false);
         const lease = { worker: "a", leaseMs: 60_000, maxAttempts: 1 };
         assert.ok(await storage.transaction((tx) => storage.inbox.hold(tx, aMessage("b"), lease)));
         await storage.transaction((tx) => storage.inbox.begin(tx, aMessage("c"), 60_000, 1n));

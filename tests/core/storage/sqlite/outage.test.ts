@@ -152,8 +152,8 @@ describe("libSQL: losing the database", () => {
       await fire(storage, 3);
       await assert.rejects(
         storage.transaction(async (tx) => {
-          const doomed = anEvent();
-          await storage.append(tx, [doomed], [aDelivery(doomed)]);
+          const rolledBack = anEvent();
+          await storage.append(tx, [rolledBack], [aDelivery(rolledBack)]);
           await replace(given, how);
         }),
         (error: Error) => {
@@ -179,8 +179,8 @@ describe("libSQL: losing the database", () => {
     await using given = await GivenFile.migrated();
     const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
     const work = storage.transaction(async (tx) => {
-      const doomed = anEvent();
-      await storage.append(tx, [doomed], [aDelivery(doomed)]);
+      const rolledBack = anEvent();
+      await storage.append(tx, [rolledBack], [aDelivery(rolledBack)]);
       remove(given.file.path);
     });
     await assert.rejects(work, /the file was moved or deleted/);

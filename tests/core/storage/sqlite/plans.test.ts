@@ -168,7 +168,7 @@ describe("libSQL: plans", () => {
       assertTargeted("health", await planOf(client, (storage) => storage.health()), whole);
       const inspected = await planOf(client, ({ operations }) => operations.inspect());
       assertTargeted("inspect", inspected, [...whole, /^SCAN owed_receivers\b/]);
-      assertTargeted("strangers", await planOf(client, (storage) => storage.strangers([], 0)), whole);
+      assertTargeted("unlisted receivers", await planOf(client, (storage) => storage.strangers([], 0)), whole);
       assertTargeted("releaseUnknown", await planOf(client, (storage) => storage.releaseUnknown("w", [])), whole);
     }
   });

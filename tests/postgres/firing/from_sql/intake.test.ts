@@ -280,9 +280,9 @@ describe("sqlIntake", () => {
     );
     const start = (...args: string[]) =>
       whenReady(startProcess(new URL("relay.ts", import.meta.url), { args: [url, schema, ...args] }));
-    await using doomed = await start("hang");
-    await doomed.line("hanging");
-    doomed.kill();
+    await using hung = await start("hang");
+    await hung.line("hanging");
+    hung.kill();
     await using _first = await start();
     await using _second = await start();
     const isDone = async () => (await sql.unsafe(`table ${schema}.deliveries`)).length === 0;

@@ -4,8 +4,8 @@ import { aDelivery, anEvent, range, retryIn, succeeded } from "./samples.ts";
 
 const graceMs = 900_000;
 
-export const strangerCases: Cases = {
-  "reports an unregistered key whose row is overdue by the grace period": async (given) => {
+export const unlistedReceiverCases: Cases = {
+  "reports an unlisted key whose row is overdue by the grace period": async (given) => {
     await given.fire();
     assert.deepEqual(await given.storage.strangers([], graceMs, given.later(graceMs - 1)), []);
     assert.deepEqual(await given.storage.strangers([], graceMs, given.later(graceMs)), ["stock.reserve"]);

@@ -13,14 +13,15 @@ const lendingPools = new WeakSet<object>();
 const probedConnections = new WeakSet<object>();
 
 /**
- * Lends the connection of one of the outbox's transactions to an ORM, which runs its own transaction on it. The outbox
- * keeps control of the connection, so fencing and timeouts work as without an ORM.
+ * The connection of one of the outbox's transactions, while an ORM borrows it and runs its own transaction on it. The
+ * outbox keeps control of the connection, so fencing and timeouts work as without an ORM. The ORM sees only the wrapper
+ * that `lentConnection` makes.
  *
- * A loan is `starting` until the ORM sends its `BEGIN`, which is skipped, and then `begun`. It is `open` once the ORM
- * has provided its transaction object, and `ended` once the outbox has committed or rolled back. The ORM's transaction
- * ends only then, so that its after-commit hooks see the real outcome.
+ * The phase is `starting` until the ORM sends its `BEGIN`, which is skipped, and then `begun`. It is `open` once the
+ * ORM has provided its transaction object, and `ended` once the outbox has committed or rolled back. The ORM's
+ * transaction ends only then, so that its after-commit hooks see the real outcome.
  */
-export class Loan<Trx> {
+export class BorrowedConnection<Trx> {
   readonly #adapter: OrmAdapter<Trx, unknown>;
   readonly #outcome = Promise.withResolvers<boolean>();
   #phase: "starting" | "begun" | "open" | "ended" = "starting";
