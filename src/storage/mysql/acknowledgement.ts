@@ -15,12 +15,15 @@ import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts
 import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { ManagedTransaction } from "./connection/managed_transaction.ts";
-import type { MysqlTables } from "./identifiers.ts";
-import type { MysqlSession } from "./session.ts";
-import { lockClaims, settle, settleIn, successAssignments } from "./settle.ts";
-import { DATABASE_CLOCK, integers, sql } from "./sql.ts";
-import { isHeldByClaim } from "./statements/fragments/leases.ts";
-import { idsOf, updateRows } from "./statements/fragments/rows.ts";
+import { lockClaims, settle, settleIn } from "./settle.ts";
+import {
+  isOwnBusySession,
+  kill,
+  refreshCompletionTime,
+  waitForLocks,
+  writeSuccessFirst,
+} from "./statements/acknowledge.ts";
+import { idsOf } from "./statements/fragments/rows.ts";
 import { type MysqlSavepoint, MysqlTransaction } from "./transaction.ts";
 
 const OPENING = "open a receiver's transaction";
@@ -30,8 +33,6 @@ const ENDED = "Cannot use the receiver's transaction: its receiver has returned;
 const ROLLBACK_TIMEOUT_MS = 500;
 /** How long to wait for a killed session to release its locks. */
 const KILL_TIMEOUT_MS = 2000;
-
-const ER_CANNOT_CONVERT_STRING = 3854;
 
 /** Opens a receiver's transaction, or a savepoint if `within` is given. Returns null if a claim is lost. */
 export async function acknowledge<Tx>(
@@ -62,30 +63,6 @@ export async function acknowledge<Tx>(
       connections.recordTransactionEnd();
     }
   }
-}
-
-/**
- * Writes a success before the work, which locks the row. Returns false if the lease is lost, expired or has lapsed
- * before.
- */
-async function writeSuccessFirst(
-  tx: MysqlSession,
-  { deliveries }: MysqlTables,
-  success: FencedSettlement,
-): Promise<boolean> {
-  const isSafelyHeld = sql`${isHeldByClaim("delivery", success.fence)}
-    and delivery.leased_until > ${DATABASE_CLOCK}
-    and delivery.lapses = 0`;
-  const write = isForgotten(success)
-    ? sql`
-      delete delivery
-      from ${deliveries} delivery force index (primary)
-      where ${isSafelyHeld}`
-    : sql`
-      update ${deliveries} delivery force index (primary)
-      set ${successAssignments("delivery")}
-      where ${isSafelyHeld}`;
-  return await tx.execute(write) > 0;
 }
 
 class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
@@ -158,12 +135,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   async #commit(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
     if (this.#savepoint === undefined) {
       if (!isForgotten(fenced[0]!) && needsFreshTimestamp(this.#openedAt)) {
-        await updateRows(this.#outer.session, {
-          table: this.#connections.tables.deliveries,
-          alias: "delivery",
-          ids: idsOf(this.#fences),
-          set: sql`delivery.completed_at = ${DATABASE_CLOCK}`,
-        });
+        await refreshCompletionTime(this.#outer.session, this.#connections.tables, idsOf(this.#fences));
       }
     } else if ((await this.#settle(fenced)).some((answer) => answer !== "applied")) {
       // The rows were locked, so the receiver itself must have changed one.
@@ -217,15 +189,11 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
    */
   async #killSession({ connection: { threadId } }: ManagedTransaction): Promise<void> {
     const session = this.#connections.session("end a hung session", "relay");
-    if (await isOwnBusySession(session, threadId)) await session.query(sql`kill ${threadId}`);
+    if (await isOwnBusySession(session, threadId)) await kill(session, threadId);
     // KILL returns, and the session leaves the list, before the rollback. Only the row locks show when that is done.
     // On the work pool, in place of the closed connection: claims and renewals must not queue behind this wait.
     const waiting = this.#connections.session("wait for a killed session", "work");
-    await waiting.query(sql`
-      select /*+ max_execution_time(${KILL_TIMEOUT_MS}) */ 1
-      from ${this.#connections.tables.deliveries} delivery force index (primary)
-      where delivery.id in (${integers(idsOf(this.#fences))})
-      for share`);
+    await waitForLocks(waiting, this.#connections.tables, idsOf(this.#fences), KILL_TIMEOUT_MS);
   }
 
   /** Only the first call has an effect. */
@@ -242,27 +210,4 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
   #allLost(): Answer[] {
     return this.#fences.map(() => "lost");
   }
-}
-
-/** Whether the id names another session that uses our account and is running a statement. */
-async function isOwnBusySession(session: MysqlSession, threadId: number): Promise<boolean> {
-  const lookup = sql`
-    select 1
-    from information_schema.processlist
-    where id = ${threadId}
-      and id <> connection_id()
-      and command <> 'Sleep'
-      and user = substring_index(user(), '@', 1)`;
-  const busy = await session.tryQuery(lookup, ER_CANNOT_CONVERT_STRING);
-  if (busy !== null) return busy.length > 0;
-
-  // MySQL 9 cannot read that table while any session's statement contains a character outside utf8mb3, such as an
-  // emoji. SHOW still works, but is only the fallback, because `sql_select_limit` can cut its list short.
-  const accounts = await session.query(sql`select substring_index(user(), '@', 1)`);
-  const ownUser = accounts[0]![0];
-  const sessions = await session.query(sql`show processlist`);
-  // The last condition skips the session that is running this SHOW.
-  return sessions.some(([id, user, _host, _database, command, _time, _state, statement]) =>
-    Number(id) === threadId && user === ownUser && command !== "Sleep" && statement !== "show processlist"
-  );
 }

@@ -1,19 +1,17 @@
 /**
  * Writes a fire in the caller's transaction. MySQL inserts into one table per statement, and leaves a transaction
  * usable after a statement fails. So this code must itself keep an event from committing without its deliveries.
+ * The SQL is in `statements/fire.ts`.
  */
 import type { Instant } from "../../util/instant.ts";
 import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import { targetDigest } from "../contract/keys.ts";
-import { nullable, text } from "../sql/columns.ts";
 import type { Appended } from "../contract/storage.ts";
 import { transactionEnded } from "./connection/joined_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";
-import { deleteKeys, takeDedupeKeys } from "./key_locks.ts";
-import { select } from "./select.ts";
+import { takeDedupeKeys } from "./key_locks.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, micros, raw, sql, type SqlText, type SqlValue, valuesTable } from "./sql.ts";
-import { dedupeDigestOf } from "./statements/fragments/events.ts";
+import { clock, type SqlText } from "./sql.ts";
+import { deliveryRow, eventRow, insertDeliveries, insertEvents, retract } from "./statements/fire.ts";
 import type { MysqlTransaction } from "./transaction.ts";
 
 /** Keeps a large batch within the server's `max_allowed_packet`. */
@@ -47,47 +45,6 @@ export async function append(
   });
 }
 
-/**
- * Deletes events that this transaction wrote. Goes by primary keys, because deleting a range would block other fires.
- */
-export async function retract(
-  session: MysqlSession,
-  { events, deliveries, dedupeKeys }: MysqlTables,
-  eventIds: readonly string[],
-): Promise<void> {
-  if (eventIds.length === 0) return;
-  const rows = await select(session, {
-    sql: (columns) =>
-      sql`
-      select ${columns}
-      from ${events} event
-      left join ${deliveries} delivery on delivery.event_id = event.id
-      where event.id in (${eventIds})`,
-    columns: {
-      eventId: text("event.id"),
-      dedupeDigest: nullable(text(sql`hex(${dedupeDigestOf("event")})`)),
-      deliveryId: nullable(text("delivery.id")),
-    },
-  });
-  const distinct = (
-    field: keyof typeof rows[number],
-  ): string[] => [...new Set(rows.flatMap((row) => row[field] ?? []))];
-  await Promise.all([
-    deleteInOneStatement(session, deliveries, distinct("deliveryId").map(BigInt)),
-    deleteInOneStatement(session, events, distinct("eventId")),
-    deleteKeys(session, dedupeKeys, distinct("dedupeDigest")),
-  ]);
-}
-
-/** Unlike `deleteRows`, this has no batches between which the application could commit. */
-async function deleteInOneStatement(session: MysqlSession, table: SqlText, ids: readonly SqlValue[]): Promise<void> {
-  if (ids.length === 0) return;
-  await session.execute(sql`
-    delete existing
-    from ${valuesTable("listed (id)", ids.map((id) => [id]))}
-    straight_join ${table} existing force index (primary) on existing.id = listed.id`);
-}
-
 /** Queues all inserts at once, so that no COMMIT of the application's can come between them. */
 async function insert(
   tx: MysqlTransaction<unknown>,
@@ -113,72 +70,6 @@ async function insert(
   } else if (results.some(hasWritten)) await tx.doom();
   // If no insert failed, they wrote nothing because the joined transaction had ended.
   throw results.find((result) => result.status === "rejected")?.reason ?? transactionEnded("fire");
-}
-
-/** Inserts rows of `eventRow`. In a joined transaction, it inserts nothing if that has been rolled back meanwhile. */
-function insertEvents(tx: MysqlTransaction<unknown>, { events }: MysqlTables, rows: readonly SqlText[]): SqlText {
-  const newEvents = tx.isJoined
-    ? sql`select * from (values ${rows}) new_event where ${tx.isCurrent}`
-    : sql`values ${rows}`;
-  return sql`
-    insert into ${events} (
-      id, name, version, \`key\`, topic, payload, occurred_at, recorded_at, actor, actor_label, scope,
-      correlation_id, causation_id, trace, dedupe_key, suppressed_reason, retention_seconds, delete_when
-    )
-    ${newEvents}`;
-}
-
-function eventRow(event: NewEvent, recordedAt: SqlText): SqlText {
-  const values = [
-    event.id,
-    event.name,
-    event.version,
-    event.key,
-    event.topic,
-    event.payload,
-    event.occurredAt ?? recordedAt,
-    recordedAt,
-    event.actor,
-    event.actorLabel,
-    event.scope,
-    event.correlationId,
-    event.causationId,
-    event.trace,
-    event.dedupeKey,
-    event.suppressedReason,
-    event.retentionSeconds,
-    event.deleteWhen,
-  ];
-  return sql`row(${values})`;
-}
-
-/**
- * Inserts rows of `deliveryRow`. The join writes no delivery whose event was not written. It also makes `owed_since`
- * equal the event's `recorded_at`, by which `waitingSince` tells a fire's deliveries from those that are added later.
- * `available_at` is never in the past, where a claim's cursor could skip the row.
- */
-function insertDeliveries({ events, deliveries }: MysqlTables, rows: readonly SqlText[]): SqlText {
-  // Without the casts, a column of nulls has no numeric type, and would turn the sum into a floating-point number.
-  const dueAt = raw(
-    "coalesce(cast(new_delivery.due_at as signed), event.recorded_at + cast(new_delivery.due_in_micros as signed))",
-  );
-  return sql`
-    insert into ${deliveries} (
-      event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at, available_at, owed_since
-    )
-    select event.id, new_delivery.receiver_key, new_delivery.target, new_delivery.target_digest,
-      new_delivery.max_attempts, new_delivery.order_key,
-      ${dueAt} as due_at,
-      greatest(coalesce(${dueAt}, event.recorded_at), event.recorded_at) as available_at,
-      event.recorded_at as owed_since
-    from (values ${rows})
-      new_delivery (event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at, due_in_micros)
-    straight_join ${events} event force index (primary) on event.id = new_delivery.event_id`;
-}
-
-function deliveryRow({ eventId, receiverKey, target, maxAttempts, orderKey, dueAt, dueInMs }: NewDelivery): SqlText {
-  const dueInMicros = dueInMs === null ? null : micros(dueInMs);
-  return sql`row(${[eventId, receiverKey, target, targetDigest(target), maxAttempts, orderKey, dueAt, dueInMicros]})`;
 }
 
 /** Splits rows into batches within `MAX_STATEMENT_LENGTH`. A longer row gets a batch of its own. */

@@ -24,7 +24,7 @@ import { missingRights } from "./privileges.ts";
 import { deleteChosen } from "./statements/prune.ts";
 import { deliveriesOfEvents, listedDeliveries } from "./statements/fragments/lists.ts";
 import { cancel, dismiss, retry } from "./statements/operations.ts";
-import { addMissing, requeue } from "./reopen.ts";
+import { addMissing, requeue } from "./statements/reopen.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew } from "./settle.ts";

@@ -1,5 +1,6 @@
 /**
- * Claims the deliveries of ordered receivers. This file chooses them, and `claimRows` locks and leases them.
+ * Claims the deliveries of ordered receivers. This file chooses them, with the SQL in `statements/claim_ordered.ts`, and
+ * `claimRows` locks and leases them.
  *
  * **One row per key, in order.** A key's *candidate* is its leased row, live or lapsed, or else its head: the owed row
  * with the smallest id. Only candidates are claimed. A receiver's claims take turns, and each checks its candidates
@@ -10,26 +11,24 @@
  * the last claim stopped. So that new work need not wait for the scan to reach it, *priority keys* are checked first:
  * those that the caller names, and those with recently due rows.
  */
-import type { Instant } from "../../util/instant.ts";
-import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
+import type { ClaimOrderedRequest, Heads } from "../contract/ordered.ts";
 import type { ClaimedDelivery } from "../contract/records.ts";
 import { isFilled } from "../sql/claimed.ts";
 import { targetDigest } from "../contract/keys.ts";
 import { nextOrderKeys, type ScannedKey } from "../sql/targets.ts";
 import type { ClaimOnlyRequest } from "../contract/storage.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
-import { claimNamed, quotasAfter } from "./claim.ts";
-import type { MysqlTables } from "./identifiers.ts";
-import { distinctKeys, type FoundKey, headsOf, type KeyToCheck, priorityKeyColumns, scanKeys } from "./key_scan.ts";
-import { type ClaimContext, claimRows } from "./lease.ts";
-import { withoutIdle } from "./queue_scan.ts";
-import type { Select } from "./select.ts";
-import { clock, sql, type SqlText } from "./sql.ts";
-import { hasNoRunningSibling, isNextForKey } from "./statements/fragments/order_keys.ts";
-import { isDue, isOwedTo } from "./statements/fragments/queues.ts";
-
-/** Every claim checks rows that became due this recently, regardless of its key cursor. */
-const RECENTLY_DUE_MICROS = 10_000_000;
+import { type ClaimContext, claimNamed, claimRows, quotasAfter } from "./claim.ts";
+import { withoutIdle } from "./statements/claim.ts";
+import {
+  distinctKeys,
+  headsOf,
+  isDueAndMayStart,
+  type KeyToCheck,
+  mayStart,
+  recentKeys,
+  scanKeys,
+} from "./statements/claim_ordered.ts";
 
 /** Claims the candidates of order keys, and returns each receiver's next cursor. */
 export async function claimOrdered(context: ClaimContext, request: ClaimOrderedRequest): Promise<Heads> {
@@ -51,7 +50,7 @@ export async function claimOrdered(context: ClaimContext, request: ClaimOrderedR
     receivers,
     maxBytes,
     takesTurns: true,
-    condition: sql`${isDue("delivery", { now, ignoreBackoff })} and ${mayStart(tables, "delivery", receivers, now)}`,
+    condition: isDueAndMayStart(tables, receivers, { now, ignoreBackoff }),
     async find(isClaimable, claimed) {
       const heads = await headsOf(session, tables, keys, isClaimable, limit - claimed.length);
       for (const head of heads) keyByDeliveryId.set(head.id, head);
@@ -84,7 +83,7 @@ export async function claimTargetsInOrder(
     receivers: [{ key: receiverKey, leaseMs }],
     maxBytes,
     takesTurns: true,
-    condition: sql`${isDue("delivery", { now, ignoreBackoff })} and ${mayStart(tables, "delivery", [receiver], now)}`,
+    condition: isDueAndMayStart(tables, [receiver], { now, ignoreBackoff }),
     async find(isClaimable, claimed) {
       const byScan = Map.groupBy(await headsOf(session, tables, keys, isClaimable, keys.length), ({ scan }) => scan);
       const heads = quotasAfter(quotas, claimed).flatMap(({ limit }, scan) => byScan.get(scan)?.slice(0, limit) ?? []);
@@ -109,38 +108,6 @@ export async function claimNamedInOrder(context: ClaimContext, request: ClaimOnl
   const { ordered = [], now } = request;
   const receivers = request.receivers.filter(({ key }) => ordered.some((receiver) => receiver.key === key));
   return await claimNamed(context, { ...request, receivers }, mayStart(context.tables, "delivery", ordered, now));
-}
-
-/** Whether the order of its key lets a delivery start. */
-function mayStart(
-  tables: MysqlTables,
-  delivery: string,
-  receivers: readonly OrderedReceiver[],
-  now: Instant | undefined,
-): SqlText {
-  return sql`${isNextForKey(tables, delivery, receivers)} and ${hasNoRunningSibling(tables, delivery, clock(now))}`;
-}
-
-/** Selects the keys of a receiver's most recently due deliveries, as priority keys. */
-function recentKeys(
-  { deliveries }: MysqlTables,
-  { window, now }: ClaimOrderedRequest,
-  receiverKey: string,
-  scan: number,
-): Select<FoundKey> {
-  return {
-    sql: (columns) =>
-      sql`
-      select ${columns}
-      from ${deliveries} delivery force index (queue)
-      where ${isOwedTo("delivery", receiverKey)}
-        and delivery.order_key is not null
-        and delivery.queue_at <= ${clock(now)}
-        and delivery.queue_at > ${clock(now)} - ${RECENTLY_DUE_MICROS}
-      order by delivery.queue_at desc, delivery.id desc
-      limit ${window}`,
-    columns: priorityKeyColumns("delivery", scan),
-  };
 }
 
 function asPriorityKeys(receiverKey: string, keys: readonly string[], scan: number): KeyToCheck[] {

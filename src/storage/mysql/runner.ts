@@ -2,7 +2,7 @@ import type { Queries } from "../sql/backend_queries/all.ts";
 import type { ReadRoute, Runner } from "../sql/runner.ts";
 import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
-import { countReopen } from "./reopen.ts";
+import { countReopen } from "./statements/reopen.ts";
 import { pruneQueries } from "./statements/prune.ts";
 import { select } from "./select.ts";
 import type { MysqlQueries } from "./session.ts";

@@ -1,5 +1,6 @@
 /**
- * Records the outcomes of deliveries, and renews their leases. Only the claim that holds a delivery may do either.
+ * Records the outcomes of deliveries, and renews their leases. Only the claim that holds a delivery may do either. The
+ * SQL is in `statements/settle.ts`.
  *
  * A MySQL update cannot return the rows that it changed. So each write first locks its rows and reads their claims,
  * then compares those with the caller's fences, and changes the rows that match. The locks keep other claims out
@@ -7,60 +8,28 @@
  */
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
-import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
 import { isDeliveryId } from "../contract/keys.ts";
-import { columnsOf, isForgotten, latestClaims } from "../sql/settle.ts";
-import { type ColumnsOf, instant, integer, nullable, text } from "../sql/columns.ts";
+import { isForgotten, latestClaims } from "../sql/settle.ts";
 import type { Renewal } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
-import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, integers, micros, raw, sql, type SqlText } from "./sql.ts";
-import { withFailure } from "./statements/fragments/failures.ts";
-import { type RowValues, updateRows, writeRows } from "./statements/fragments/rows.ts";
+import { micros, raw, type SqlText } from "./sql.ts";
+import { writeRows } from "./statements/fragments/rows.ts";
+import {
+  CLAIM_COLUMNS,
+  deleteSucceeded,
+  deliveryColumns,
+  markSucceeded,
+  readDeliveries,
+  renewalColumns,
+  type StoredClaim,
+  type StoredDelivery,
+  valuesAfter,
+} from "./statements/settle.ts";
 
 /** Delays between retries of locked rows; a concurrent claim locks rows briefly while checking them. */
 const RESEND_MS: readonly number[] = [1, 5, 20];
-
-/** A delivery's latest claim. */
-interface StoredClaim {
-  readonly id: string;
-  readonly claimedBy: string | null;
-  readonly claimedAt: Instant | null;
-  /** Null once the claim has ended. Settling clears the lease, so a claim is settled only once. */
-  readonly leasedUntil: Instant | null;
-}
-
-const CLAIM_COLUMNS: ColumnsOf<StoredClaim> = {
-  id: text("delivery.id"),
-  claimedBy: nullable(text("delivery.claimed_by")),
-  claimedAt: nullable(instant("delivery.claimed_at")),
-  leasedUntil: nullable(instant("if(delivery.completed_at is null, delivery.leased_until, null)")),
-};
-
-/** The values from which an outcome other than success computes the new row. */
-interface StoredDelivery extends StoredClaim {
-  readonly now: Instant;
-  readonly status: string;
-  readonly attempts: number;
-  readonly availableAt: Instant;
-  readonly dueAt: Instant | null;
-  readonly lastError: string | null;
-  readonly failures: string | null;
-}
-
-function deliveryColumns(now: Instant | undefined): ColumnsOf<StoredDelivery> {
-  return {
-    ...CLAIM_COLUMNS,
-    now: instant(clock(now)),
-    status: text("delivery.status"),
-    attempts: integer("delivery.attempts"),
-    availableAt: instant("delivery.available_at"),
-    dueAt: nullable(instant("delivery.due_at")),
-    lastError: nullable(text("delivery.last_error")),
-    failures: nullable(text("delivery.failures")),
-  };
-}
 
 /** How settlements are written in an open transaction. */
 export interface SettleOptions {
@@ -122,35 +91,14 @@ export async function settleIn(
   });
 
   const { keptSuccesses = [], deletedSuccesses = [], otherOutcomes = [] } = Object.groupBy(applied.values(), groupOf);
-  const { deliveries } = tables;
-  await updateRows(tx, {
-    table: deliveries,
-    alias: "delivery",
-    ids: deliveryIdsOf(keptSuccesses),
-    set: successAssignments("delivery", now),
-    where: isCurrent,
-  });
-  if (deletedSuccesses.length > 0) {
-    await tx.execute(sql`
-      delete delivery
-      from ${deliveries} delivery force index (primary)
-      where delivery.id in (${integers(deliveryIdsOf(deletedSuccesses))}) and ${isCurrent}`);
-  }
+  await markSucceeded(tx, tables, deliveryIdsOf(keptSuccesses), now, isCurrent);
+  if (deletedSuccesses.length > 0) await deleteSucceeded(tx, tables, deliveryIdsOf(deletedSuccesses), isCurrent);
   // If there are other outcomes, the rows were read with `deliveryColumns`.
   const rows = otherOutcomes.map(({ fence, settlement }) =>
     valuesAfter(settlement, locked.get(fence.id) as StoredDelivery)
   );
-  await writeRows(tx, { table: deliveries, rows, where: isCurrent });
+  await writeRows(tx, { table: tables.deliveries, rows, where: isCurrent });
   return answers;
-}
-
-/** The assignments that record a success. */
-export function successAssignments(alias: string, now?: Instant): SqlText {
-  const delivery = raw(alias);
-  return sql`${delivery}.status = 'succeeded',
-    ${delivery}.attempts = ${delivery}.attempts + 1,
-    ${delivery}.completed_at = ${clock(now)},
-    ${delivery}.leased_until = null`;
 }
 
 /** Locks the rows of these claims, waiting if necessary, and returns whether all are still held. */
@@ -175,7 +123,7 @@ export async function renew(
   if (seenHeld.length === 0) return new Set();
   return await session.atomically(async (tx) => {
     const locked = await readDeliveries(tx, tables, deliveryIdsOf(seenHeld), {
-      columns: { ...CLAIM_COLUMNS, now: instant(clock(now)), availableAt: instant("delivery.available_at") },
+      columns: renewalColumns(now),
       lock: "for update skip locked",
     });
     for (const { fence } of seenHeld) if (!locked.has(fence.id)) onBusy?.(fence.id);
@@ -192,46 +140,10 @@ export async function renew(
   });
 }
 
-/** Reads deliveries by primary key, and returns them by id. Sends nothing if there are no ids. */
-async function readDeliveries<Row extends StoredClaim>(
-  session: MysqlSession,
-  { deliveries }: MysqlTables,
-  ids: readonly string[],
-  { columns, lock }: { columns: ColumnsOf<Row>; lock?: "for update" | "for update skip locked" },
-): Promise<Map<string, Row>> {
-  if (ids.length === 0) return new Map();
-  const rows = await select<Row>(session, {
-    sql: (columns) =>
-      sql`
-      select ${columns}
-      from ${deliveries} delivery force index (primary)
-      where delivery.id in (${integers(ids)})
-      ${raw(lock ?? "")}`,
-    columns,
-  });
-  return new Map(rows.map((row) => [row.id, row]));
-}
-
 /** Each group of settlements is written by one statement. */
 function groupOf(fenced: FencedSettlement): "keptSuccesses" | "deletedSuccesses" | "otherOutcomes" {
   if (fenced.settlement.kind !== "succeeded") return "otherOutcomes";
   return isForgotten(fenced) ? "deletedSuccesses" : "keptSuccesses";
-}
-
-/** The values that a row has once the settlement is recorded. */
-function valuesAfter(settlement: Settlement, row: StoredDelivery): RowValues {
-  const outcome = columnsOf(settlement);
-  return {
-    id: BigInt(row.id),
-    status: outcome.status ?? row.status,
-    attempts: row.attempts + outcome.attempts,
-    available_at: outcome.dueAt ?? (outcome.delayMs === null ? row.availableAt : row.now + micros(outcome.delayMs)),
-    due_at: outcome.dueAt ?? row.dueAt,
-    completed_at: outcome.completes ? row.now : null,
-    last_error: outcome.error ?? row.lastError,
-    failures: withFailure(row.failures, "failure" in settlement ? settlement.failure : undefined, row.now),
-    leased_until: null,
-  };
 }
 
 /** Whether the fence's claim still holds the row. `isHeldByClaim` is the same test in SQL. */

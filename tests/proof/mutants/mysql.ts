@@ -10,9 +10,7 @@ export const mysqlMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/takeover.ts", OUTBOX, [
     ["MySQL: a takeover waits for the holder's failure", "early.length > 0", "false", "failures after the lease"],
   ]),
-  ...mutantsOf("src/storage/mysql/lease.ts", RACES, [
-    ["MySQL: a claim rechecks its candidates under the lock", "where: isClaimable,", "", "two claims of a delivery"],
-    ["MySQL: a claim skips settled rows", "delivery.completed_at is null", "true", "a claim and a cancel"],
+  ...mutantsOf("src/storage/mysql/claim.ts", RACES, [
     [
       "MySQL: a claim leaves out the rows that its transaction acknowledges",
       "[...context.acknowledged]",
@@ -20,6 +18,16 @@ export const mysqlMutants: readonly Mutant[] = [
       "cannot claim the lapsed row",
       FENCES,
     ],
+    [
+      "MySQL: an ordered claim leases only the receivers whose turn it has",
+      "held.has(receiverKey)",
+      "true",
+      "an ordered claim and that of",
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/statements/claim.ts", RACES, [
+    ["MySQL: a claim rechecks its candidates under the lock", "where: isClaimable,", "", "two claims of a delivery"],
+    ["MySQL: a claim skips settled rows", "delivery.completed_at is null", "true", "a claim and a cancel"],
     [
       "MySQL: claims of a row have distinct timestamps",
       "greatest(${now}, coalesce(delivery.claimed_at, 0) + 1)",
@@ -35,17 +43,13 @@ export const mysqlMutants: readonly Mutant[] = [
       SUITE,
     ],
     ["MySQL: a takeover locks its row", "for update of delivery", "", "two takeovers"],
+  ]),
+  ...mutantsOf("src/storage/mysql/statements/claim_ordered.ts", RACES, [
     ["MySQL: ordered claims take turns", "for update skip locked", "", "an ordered claim and that of"],
     [
       "MySQL: an ordered claim never waits for its turn",
       "for update skip locked",
       "for update",
-      "an ordered claim and that of",
-    ],
-    [
-      "MySQL: an ordered claim leases only the receivers whose turn it has",
-      "held.has(receiverKey)",
-      "true",
       "an ordered claim and that of",
     ],
   ]),
@@ -79,7 +83,7 @@ export const mysqlMutants: readonly Mutant[] = [
       SUITE,
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/next_due.ts", FENCES, [
+  ...mutantsOf("src/storage/mysql/statements/next_due.ts", FENCES, [
     ["MySQL: a locked lapsed row is not due", " for share skip locked", "", "a lapsed row is not due while"],
   ]),
   ...mutantsOf("src/storage/mysql/storage.ts", FENCES, [
@@ -187,6 +191,15 @@ export const mysqlMutants: readonly Mutant[] = [
       "never shortens a lease",
     ],
     [
+      "MySQL: a failure depends on the joined transaction",
+      "rows, where: isCurrent",
+      "rows",
+      "a lost transaction settles nothing",
+      FENCES,
+    ],
+  ]),
+  ...mutantsOf("src/storage/mysql/statements/settle.ts", SUITE, [
+    [
       "MySQL: a success depends on the joined transaction",
       "where: isCurrent,",
       "",
@@ -200,15 +213,8 @@ export const mysqlMutants: readonly Mutant[] = [
       "a lost transaction settles nothing",
       FENCES,
     ],
-    [
-      "MySQL: a failure depends on the joined transaction",
-      "rows, where: isCurrent",
-      "rows",
-      "a lost transaction settles nothing",
-      FENCES,
-    ],
   ]),
-  ...mutantsOf("src/storage/mysql/acknowledgement.ts", SUITE, [
+  ...mutantsOf("src/storage/mysql/statements/acknowledge.ts", SUITE, [
     [
       "MySQL: an early success write requires the claim",
       '${isHeldByClaim("delivery", success.fence)}',
@@ -230,6 +236,8 @@ export const mysqlMutants: readonly Mutant[] = [
       "a lease that never lapsed",
       FENCES,
     ],
+  ]),
+  ...mutantsOf("src/storage/mysql/acknowledgement.ts", SUITE, [
     [
       "MySQL: an acknowledgement requires its claims",
       "if (!await lockClaims(session, tables, fences)) return null;",

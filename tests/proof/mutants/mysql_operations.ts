@@ -58,7 +58,7 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "two unblockings",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/reopen.ts", RACES, [
+  ...mutantsOf("src/storage/mysql/statements/reopen.ts", RACES, [
     ["MySQL: a replay locks its events", "for update of event", "", "two replays that add"],
     [
       "MySQL: a requeue rechecks its rows under the lock",

@@ -108,13 +108,15 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "an aborted transaction does not commit",
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/append.ts", FENCES, [
+  ...mutantsOf("src/storage/mysql/statements/fire.ts", FENCES, [
     [
       "MySQL: a fire depends on the joined transaction",
       " where ${tx.isCurrent}",
       "",
       "a lost transaction fires nothing",
     ],
+  ]),
+  ...mutantsOf("src/storage/mysql/append.ts", FENCES, [
     [
       "MySQL: the fires of a transaction take dedupe keys in turn",
       "tx.oneAtATime(",

@@ -9,7 +9,7 @@ import type { SweptRow, TargetQueries, WatchedReceiver } from "../../sql/backend
 import { SWEPT_KEYS, UPCOMING_ROWS } from "../../sql/targets.ts";
 import type { DueTarget, RecentDelivery } from "../../contract/targets.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { headsOf, scanKeys } from "../key_scan.ts";
+import { headsOf, scanKeys } from "./claim_ordered.ts";
 import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, micros, raw, sql, type SqlText, valuesTable, when } from "../sql.ts";

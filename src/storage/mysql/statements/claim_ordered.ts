@@ -1,13 +1,19 @@
 /**
- * Lists the order keys that have owed deliveries, and finds each key's candidate: the one delivery that may run next.
- * Nothing here takes a lock. `ordering.ts` explains how claims use it.
+ * The SQL of an ordered claim; `../ordering.ts` explains how claims use it. It lists the order keys that have owed
+ * deliveries, and finds each key's candidate: the one delivery that may run next. These reads take no locks.
  */
-import { type ColumnsOf, flag, integer, text } from "../sql/columns.ts";
-import type { MysqlTables } from "./identifiers.ts";
-import { type Select, select, selectUnion } from "./select.ts";
-import type { MysqlSession } from "./session.ts";
-import { raw, sql, type SqlText, valuesTable } from "./sql.ts";
-import { candidateOf } from "./statements/fragments/order_keys.ts";
+import type { Instant } from "../../../util/instant.ts";
+import type { ClaimOrderedRequest, OrderedReceiver } from "../../contract/ordered.ts";
+import { type ColumnsOf, flag, integer, text } from "../../sql/columns.ts";
+import type { MysqlTables } from "../identifiers.ts";
+import { type Select, select, selectUnion } from "../select.ts";
+import type { MysqlSession } from "../session.ts";
+import { clock, raw, sql, type SqlText, valuesTable } from "../sql.ts";
+import { candidateOf, hasNoRunningSibling, isNextForKey } from "./fragments/order_keys.ts";
+import { isDue, isOwedTo } from "./fragments/queues.ts";
+
+/** Every claim checks rows that became due this recently, regardless of its key cursor. */
+const RECENTLY_DUE_MICROS = 10_000_000;
 
 /** A range of a receiver's order keys. */
 export interface KeyScan {
@@ -136,4 +142,78 @@ function nextKeys({ deliveries }: MysqlTables, { receiverKey, digest, after = ""
     group by delivery.order_phase, delivery.receiver_key, delivery.queue_key
     order by delivery.order_phase, delivery.receiver_key, delivery.queue_key
     limit ${window}`;
+}
+
+/** Whether the row `delivery` is due, and the order of its key lets it start. */
+export function isDueAndMayStart(
+  tables: MysqlTables,
+  receivers: readonly OrderedReceiver[],
+  due: { readonly now: Instant | undefined; readonly ignoreBackoff: boolean | undefined },
+): SqlText {
+  return sql`${isDue("delivery", due)} and ${mayStart(tables, "delivery", receivers, due.now)}`;
+}
+
+/** Whether the order of its key lets a delivery start. */
+export function mayStart(
+  tables: MysqlTables,
+  delivery: string,
+  receivers: readonly OrderedReceiver[],
+  now: Instant | undefined,
+): SqlText {
+  return sql`${isNextForKey(tables, delivery, receivers)} and ${hasNoRunningSibling(tables, delivery, clock(now))}`;
+}
+
+/** Selects the keys of a receiver's most recently due deliveries, as priority keys. */
+export function recentKeys(
+  { deliveries }: MysqlTables,
+  { window, now }: ClaimOrderedRequest,
+  receiverKey: string,
+  scan: number,
+): Select<FoundKey> {
+  return {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${deliveries} delivery force index (queue)
+      where ${isOwedTo("delivery", receiverKey)}
+        and delivery.order_key is not null
+        and delivery.queue_at <= ${clock(now)}
+        and delivery.queue_at > ${clock(now)} - ${RECENTLY_DUE_MICROS}
+      order by delivery.queue_at desc, delivery.id desc
+      limit ${window}`,
+    columns: priorityKeyColumns("delivery", scan),
+  };
+}
+
+/** Locks the receivers' rows in `ordered_turns`, without waiting. Returns the receivers whose rows it locked. */
+export function lockTurns(
+  tx: MysqlSession,
+  tables: MysqlTables,
+  receiverKeys: readonly string[],
+): Promise<Set<string>> {
+  return readTurns(tx, tables, receiverKeys, raw("for update skip locked"));
+}
+
+/** Returns the receivers whose rows it read in `ordered_turns`. */
+export async function readTurns(
+  session: MysqlSession,
+  { turns }: MysqlTables,
+  receiverKeys: readonly string[],
+  lockClause: SqlText = raw(""),
+): Promise<Set<string>> {
+  const rows = await select(session, {
+    sql: (columns) =>
+      sql`
+      select ${columns}
+      from ${turns} force index (primary)
+      where receiver_key in (${receiverKeys})
+      ${lockClause}`,
+    columns: { receiverKey: text("receiver_key") },
+  });
+  return new Set(rows.map(({ receiverKey }) => receiverKey));
+}
+
+/** Adds a receiver's row to `ordered_turns`, unless it exists. */
+export function insertTurn(session: MysqlSession, { turns }: MysqlTables, receiverKey: string): Promise<number> {
+  return session.execute(sql`insert ignore into ${turns} values (${receiverKey})`);
 }

@@ -2,18 +2,18 @@
  * Makes deliveries owed again. Each write first locks the events, which excludes pruning, erasure and other reopenings.
  * Until it commits, no settled delivery of those events can change its status, and none can be added.
  */
-import type { Instant } from "../../util/instant.ts";
-import type { NewDelivery, Reopened } from "../contract/records.ts";
-import { targetDigest } from "../contract/keys.ts";
-import { instant, nullable, text } from "../sql/columns.ts";
-import type { MysqlTables } from "./identifiers.ts";
-import { select } from "./select.ts";
-import type { MysqlSession } from "./session.ts";
-import { DATABASE_CLOCK, micros, raw, sql, type SqlValue } from "./sql.ts";
-import { isIntact } from "./statements/fragments/events.ts";
-import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
-import { batchesOf, idsOf, writeRows } from "./statements/fragments/rows.ts";
-import { rememberSuccesses } from "./statements/successes.ts";
+import type { Instant } from "../../../util/instant.ts";
+import type { NewDelivery, Reopened } from "../../contract/records.ts";
+import { targetDigest } from "../../contract/keys.ts";
+import { instant, nullable, text } from "../../sql/columns.ts";
+import type { MysqlTables } from "../identifiers.ts";
+import { select } from "../select.ts";
+import type { MysqlSession } from "../session.ts";
+import { DATABASE_CLOCK, micros, raw, sql, type SqlValue } from "../sql.ts";
+import { isIntact } from "./fragments/events.ts";
+import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./fragments/lists.ts";
+import { batchesOf, idsOf, writeRows } from "./fragments/rows.ts";
+import { rememberSuccesses } from "./successes.ts";
 
 /** A wanted delivery whose row is settled. */
 interface Settled extends NewDelivery {

@@ -1,18 +1,18 @@
 /** Tells a relay where in each queue its next claim should start, and how long it may sleep until then. */
-import type { Instant } from "../../util/instant.ts";
-import type { OrderedReceiver } from "../contract/ordered.ts";
-import { type ColumnsOf, flag, integer, text } from "../sql/columns.ts";
-import type { Position } from "../contract/storage.ts";
-import type { MysqlTables } from "./identifiers.ts";
-import { candidatesOf, distinctKeys, priorityKeyColumns, scanKeys } from "./key_scan.ts";
-import { isAtOrAfter, oldestOfEachQueue, type QueueCursor, withoutIdle } from "./queue_scan.ts";
-import { type Select, select, selectUnion } from "./select.ts";
-import type { MysqlSession } from "./session.ts";
-import { clock, integers, raw, sql, type SqlText } from "./sql.ts";
-import { hasNoLiveLease } from "./statements/fragments/leases.ts";
-import { hasNoRunningSibling, isUnblocked } from "./statements/fragments/order_keys.ts";
-import { isDue, isOwedTo } from "./statements/fragments/queues.ts";
-import { idsOf } from "./statements/fragments/rows.ts";
+import type { Instant } from "../../../util/instant.ts";
+import type { OrderedReceiver } from "../../contract/ordered.ts";
+import { type ColumnsOf, flag, integer, text } from "../../sql/columns.ts";
+import type { Position } from "../../contract/storage.ts";
+import type { MysqlTables } from "../identifiers.ts";
+import { candidatesOf, distinctKeys, priorityKeyColumns, scanKeys } from "./claim_ordered.ts";
+import { isAtOrAfter, oldestOfEachQueue, type QueueCursor, withoutIdle } from "./claim.ts";
+import { type Select, select, selectUnion } from "../select.ts";
+import type { MysqlSession } from "../session.ts";
+import { clock, integers, raw, sql, type SqlText } from "../sql.ts";
+import { hasNoLiveLease } from "./fragments/leases.ts";
+import { hasNoRunningSibling, isUnblocked } from "./fragments/order_keys.ts";
+import { isDue, isOwedTo } from "./fragments/queues.ts";
+import { idsOf } from "./fragments/rows.ts";
 
 /** How many rows at the head of a queue `nextDue` checks for leases. Polling finds those behind them. */
 const LEASED_HEAD_ROWS = 256;
