@@ -10,7 +10,7 @@ import { transactionEnded } from "./connection/joined_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { takeDedupeKeys } from "./key_locks.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, type SqlText } from "./sql.ts";
+import { clock, type SqlText } from "./escaped_sql.ts";
 import { deliveryRow, eventRow, insertDeliveries, insertEvents, retract } from "./statements/fire.ts";
 import type { MysqlTransaction } from "./transaction.ts";
 

@@ -16,7 +16,7 @@ import type { ClaimTargetsRequest, TargetQuota } from "../contract/targets.ts";
 import { byClaimOrder, byId, remainingAfter } from "../sql/claimed.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, type SqlText } from "./sql.ts";
+import { clock, type SqlText } from "./escaped_sql.ts";
 import {
   excludingIds,
   findNamed,

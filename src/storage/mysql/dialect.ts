@@ -16,7 +16,7 @@ import { isOfReceiver } from "../sql/fragments.ts";
 import { raw, type Sql } from "../sql/template.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { nameOfTable, OWN_DATABASE, ownTable } from "./own_database.ts";
-import { clock, integers, sql, when } from "./sql.ts";
+import { clock, escapedSql, integers, when } from "./escaped_sql.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
 import { candidateOf } from "./statements/fragments/order_keys.ts";
 import { isOwedToTarget } from "./statements/fragments/queues.ts";
@@ -25,32 +25,33 @@ import { isOwedToTarget } from "./statements/fragments/queues.ts";
 export function mysqlDialect(tables: MysqlTables): Dialect {
   const { events, deliveries } = tables;
   const table = (name: string): Sql => ownTable(tables.prefix + name);
-  const owed = sql`${deliveries} delivery force index (queue) where delivery.phase = 'owed'`;
-  const deadOrOrphaned = sql`${deliveries} delivery force index (queue) where delivery.phase in ('dead', 'orphaned')`;
+  const owed = escapedSql`${deliveries} delivery force index (queue) where delivery.phase = 'owed'`;
+  const deadOrOrphaned =
+    escapedSql`${deliveries} delivery force index (queue) where delivery.phase in ('dead', 'orphaned')`;
 
   function deliveriesByIds({ ids, eventIds }: IdFilter): Sql {
     if (ids) {
-      return sql`${listedDeliveries(tables, "delivery", ids)}
-        where ${when(eventIds, (list) => sql`delivery.event_id in (${list})`)}`;
+      return escapedSql`${listedDeliveries(tables, "delivery", ids)}
+        where ${when(eventIds, (list) => escapedSql`delivery.event_id in (${list})`)}`;
     }
-    if (eventIds) return sql`${deliveriesOfEvents(tables, "delivery", eventIds)} where true`;
-    return sql`${deliveries} delivery where true`;
+    if (eventIds) return escapedSql`${deliveriesOfEvents(tables, "delivery", eventIds)} where true`;
+    return escapedSql`${deliveries} delivery where true`;
   }
 
   function sourceOnPath(path: SearchPath): Sql {
     switch (path.by) {
       case "ids":
-        return sql`${deliveries} delivery force index (primary) where delivery.id in (${integers(path.ids)})`;
+        return escapedSql`${deliveries} delivery force index (primary) where delivery.id in (${integers(path.ids)})`;
       case "event":
-        return sql`${deliveries} delivery force index (event) where delivery.event_id = ${path.eventId}`;
+        return escapedSql`${deliveries} delivery force index (event) where delivery.event_id = ${path.eventId}`;
       case "key":
-        return sql`${events} event
+        return escapedSql`${events} event
           straight_join ${deliveries} delivery force index (event) on delivery.event_id = event.id
           where event.key = ${path.key}`;
       case "phase":
-        return sql`${deliveries} delivery force index (queue) where delivery.phase in (${path.phases})`;
+        return escapedSql`${deliveries} delivery force index (queue) where delivery.phase in (${path.phases})`;
       case "scan":
-        return sql`${deliveries} delivery force index (primary) where true`;
+        return escapedSql`${deliveries} delivery force index (primary) where true`;
     }
   }
 
@@ -60,7 +61,7 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     if (isInIdOrder || newest === undefined) return { source, id: raw("delivery.id") };
     // The read sorts by `candidate.id`. So MySQL sorts the ids before it fetches any row, and can stop at the limit.
     return {
-      source: sql`(select delivery.id from ${source} and ${earlyFilter}) candidate
+      source: escapedSql`(select delivery.id from ${source} and ${earlyFilter}) candidate
         straight_join ${deliveries} delivery force index (primary) on delivery.id = candidate.id
         where true`,
       id: raw("candidate.id"),
@@ -71,9 +72,9 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
     leftJoinDeliveries: (event) =>
-      sql`left join ${deliveries} delivery force index (event) on delivery.event_id = ${raw(event)}.id`,
+      escapedSql`left join ${deliveries} delivery force index (event) on delivery.event_id = ${raw(event)}.id`,
     keyIndex: {
-      exists: sql`exists (
+      exists: escapedSql`exists (
         select 1
         from information_schema.statistics
         where table_schema = ${OWN_DATABASE}
@@ -82,31 +83,31 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
           and is_visible = 'YES'
       )`,
       create: `create index events_key on ${nameOfTable(events)} (\`key\`(255))`,
-      entries: (key) => sql`${events} event where event.key = ${key}`,
+      entries: (key) => escapedSql`${events} event where event.key = ${key}`,
     },
 
     clock,
-    uuid: (id) => sql`${id}`,
-    rowId: (id) => sql`${BigInt(id)}`,
-    opaque: (value) => sql`${value}`,
+    uuid: (id) => escapedSql`${id}`,
+    rowId: (id) => escapedSql`${BigInt(id)}`,
+    opaque: (value) => escapedSql`${value}`,
 
     asText: raw,
     hex: (expression) => raw(`hex(${expression})`),
-    isOneOf: (expression, list) => sql`${raw(expression)} in (${list})`,
+    isOneOf: (expression, list) => escapedSql`${raw(expression)} in (${list})`,
     // The columns already have a binary collation.
     bytewise: raw,
     // MySQL may compare only the start of a long text, so this groups by its digest.
     grouped: (expression) => ({ key: raw(`sha2(${expression}, 256)`), value: raw(`any_value(${expression})`) }),
     // Compares bytes, as Latin-1. In UTF-8, `lower` would turn other letters, such as `İ`, into ASCII ones.
     likeIgnoringCase: (expression, pattern) =>
-      sql`lower(convert(cast(${raw(expression)} as binary) using latin1)) collate latin1_bin
+      escapedSql`lower(convert(cast(${raw(expression)} as binary) using latin1)) collate latin1_bin
         like convert(${pattern} using latin1) escape ${"\\"}`,
     // `exists` would become a join, which could start by scanning the events.
     hasEventName: (delivery, name) =>
-      sql`(select event.name from ${events} event where event.id = ${raw(delivery)}.event_id) = ${name}`,
+      escapedSql`(select event.name from ${events} event where event.id = ${raw(delivery)}.event_id) = ${name}`,
     lastFailureField: (delivery, path) =>
       raw(`json_unquote(json_extract(${delivery}.failures, '$[last].${path.join(".")}'))`),
-    isRunning: (delivery, now) => sql`${raw(delivery)}.leased_until > ${clock(now)}`,
+    isRunning: (delivery, now) => escapedSql`${raw(delivery)}.leased_until > ${clock(now)}`,
     queueAt: (delivery) => raw(`${delivery}.queue_at`),
     targetQueueAt: (delivery) => raw(`${delivery}.target_at`),
     nextOfKey: (delivery) => candidateOf(tables, raw(`${delivery}.receiver_key`), raw(`${delivery}.order_key`)),
@@ -119,30 +120,32 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
       )`),
 
     events: ({ above, below }, ids) =>
-      sql`${ids ? listedEvents(tables, "event", ids) : sql`${events} event force index (primary)`}
+      escapedSql`${ids ? listedEvents(tables, "event", ids) : escapedSql`${events} event force index (primary)`}
         where event.id > ${above} and event.id < ${below}`,
-    correlatedEvents: (id) => sql`${events} event force index (correlation) where event.correlation_id = ${id}`,
+    correlatedEvents: (id) => escapedSql`${events} event force index (correlation) where event.correlation_id = ${id}`,
     owed,
     failures: (receiverKey) =>
-      sql`${deliveries} delivery force index (queue)
+      escapedSql`${deliveries} delivery force index (queue)
         where delivery.phase in ('owed', 'dead', 'orphaned')
           and ${isOfReceiver("delivery", receiverKey)}
           and delivery.status <> 'pending'`,
-    blocking: sql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
+    blocking: escapedSql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
     owedToTarget: (receiverKey, digest) =>
-      sql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,
+      escapedSql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,
     deliveries: deliveriesByIds,
     unsuccessful: deliveriesByIds,
     search,
-    owedMessages: sql`${tables.inbox} message force index (queue) where message.phase = 'owed'`,
-    inKeyOrder: (name, alias) => sql`${table(name)} ${raw(alias)} force index (primary) where true`,
+    owedMessages: escapedSql`${tables.inbox} message force index (queue) where message.phase = 'owed'`,
+    inKeyOrder: (name, alias) => escapedSql`${table(name)} ${raw(alias)} force index (primary) where true`,
     ofEachConsumer: (name, alias, condition) =>
-      sql`${table(name)} ${raw(alias)} ${raw(name === "ranks" ? "" : "force index (message)")} where ${condition}`,
+      escapedSql`${table(name)} ${raw(alias)} ${
+        raw(name === "ranks" ? "" : "force index (message)")
+      } where ${condition}`,
 
     queuePage,
     // A row that ended without success has a `queue_at` of 0, so claim order sorts a receiver's rows by id.
     endedPage(status, page) {
-      const ended = sql`${deliveries} delivery force index (queue) where delivery.phase = ${status}`;
+      const ended = escapedSql`${deliveries} delivery force index (queue) where delivery.phase = ${status}`;
       return queuePage(ended, { ...page, after: { ...page.after, availableAt: 0n } });
     },
   };
@@ -150,7 +153,7 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
 
 /** Spells out `(receiver_key, queue_at, id) > (...)`, because MySQL does not turn that into an index range. */
 function queuePage(source: Sql, { onlyReceiver, after, limit }: Page<QueuePosition>): Sql {
-  return sql`${source}
+  return escapedSql`${source}
       and ${isOfReceiver("delivery", onlyReceiver)}
       and (
         delivery.receiver_key > ${after.receiverKey}

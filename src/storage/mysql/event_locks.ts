@@ -7,7 +7,7 @@ import { mapped, text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { sql, valuesTable } from "./sql.ts";
+import { escapedSql, valuesTable } from "./escaped_sql.ts";
 import { dedupeDigestOf, KEY_SLOT } from "./statements/fragments/events.ts";
 import { listedEvents } from "./statements/fragments/lists.ts";
 import { deleteRows, idsOf } from "./statements/fragments/rows.ts";
@@ -26,7 +26,7 @@ export async function lockEventsAndKeys(
   if (keys.length > 0) {
     const lockedKeys = await select(tx, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${valuesTable("listed (digest)", keys.map(({ digest }) => [digest]))}
         straight_join ${tables.dedupeKeys} key_row force index (primary)
@@ -38,7 +38,7 @@ export async function lockEventsAndKeys(
   }
   const lockedEvents = await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedEvents(tables, "event", eventIds.filter((id) => !withBusyKey.has(id)))}
       for update of event skip locked`,
@@ -68,7 +68,7 @@ function dedupeKeysOf(
 ): Promise<{ eventId: string; digest: Uint8Array }[]> {
   return select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedEvents(tables, "event", eventIds)}
       straight_join ${tables.dedupeKeys} key_row force index (primary)

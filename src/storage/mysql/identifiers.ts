@@ -1,5 +1,5 @@
 import { ownTable } from "./own_database.ts";
-import type { SqlText } from "./sql.ts";
+import type { SqlText } from "./escaped_sql.ts";
 
 const TABLES = {
   events: "events",

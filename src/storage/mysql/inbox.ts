@@ -23,7 +23,7 @@ import { idsOf, lockRows, updateRows, writeRows } from "./statements/fragments/r
 import { insertMessage, isHeldByAnyClaim, isParkedBy } from "./statements/inbox.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { clock, integers, micros, sql } from "./sql.ts";
+import { clock, escapedSql, integers, micros } from "./escaped_sql.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { delayingTakeovers } from "./takeover.ts";
 
@@ -96,12 +96,14 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
   ): Promise<ClaimedMessage[]> {
     const { inbox } = this.#connections.tables;
     const at = clock(now);
-    const isTopicWanted = exceptTopics.length === 0 ? true : sql`coalesce(message.topic, '') not in (${exceptTopics})`;
+    const isTopicWanted = exceptTopics.length === 0
+      ? true
+      : escapedSql`coalesce(message.topic, '') not in (${exceptTopics})`;
     const due = {
       table: inbox,
       alias: "message",
       index: "queue",
-      where: sql`${isParkedBy("message", consumer)}
+      where: escapedSql`${isParkedBy("message", consumer)}
         and message.queue_at <= ${at}
         and ${hasNoLiveLease("message", at)}
         and ${isTopicWanted}`,
@@ -113,11 +115,11 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
 
     const columns = {
       ...claimedMessageColumns("message", {
-        ageInMicroseconds: sql`${at} - message.received_at`,
+        ageInMicroseconds: escapedSql`${at} - message.received_at`,
         bodyInHex: "hex(message.body)",
       }),
       // Each claim gets its own fence, even if the clock stands still.
-      claimedAt: instant(sql`greatest(${at}, coalesce(message.claimed_at, 0) + 1)`),
+      claimedAt: instant(escapedSql`greatest(${at}, coalesce(message.claimed_at, 0) + 1)`),
       lapses: integer("message.lapses + (message.leased_until is not null)"),
       lapsedClaim: nullable(instant("if(message.leased_until is null, null, message.claimed_at)")),
     };
@@ -132,7 +134,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
             claimed_at: claimedAt,
             lapses,
             claimed_by: worker,
-            leased_until: sql`${at} + ${micros(leaseMs)}`,
+            leased_until: escapedSql`${at} + ${micros(leaseMs)}`,
             status: outside ? "claimed" : "parked",
           })),
         });
@@ -143,7 +145,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
     const held = await select(await this.#sessionWithTimeout(tx, timeoutMs), {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${this.#connections.tables.inbox} message force index (primary)
         where message.id = ${BigInt(fence.id)} and ${isHeldByAnyClaim("message", [fence])}
@@ -169,14 +171,14 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
         table: inbox,
         alias: "message",
         ids: idsOf(locked),
-        set: sql`message.leased_until = greatest(message.leased_until, ${clock(now)} + ${micros(leaseMs)})`,
+        set: escapedSql`message.leased_until = greatest(message.leased_until, ${clock(now)} + ${micros(leaseMs)})`,
       });
       if (locked.length === fences.length) return new Set(idsOf(locked));
 
       // A skipped row may be locked by its handler's transaction. Its claim then holds, and needs no renewal.
       const held = await select(tx, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${inbox} message force index (primary)
           where message.id in (${integers(idsOf(fences))}) and ${isHeld}`,

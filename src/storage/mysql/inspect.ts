@@ -7,7 +7,7 @@ import type { MysqlSession } from "./session.ts";
 import { type MysqlTables, TABLE_NAMES } from "./identifiers.ts";
 import { OWN_DATABASE } from "./own_database.ts";
 import { select } from "./select.ts";
-import { sql } from "./sql.ts";
+import { escapedSql } from "./escaped_sql.ts";
 
 /** Lists the tables, columns and indexes that the migrations create and the database lacks. */
 export async function missingObjects(
@@ -28,7 +28,8 @@ export async function missingObjects(
 /** Lists the columns of the tables that this user can see in the storage's database. */
 export async function storedColumns(session: MysqlSession, { prefix }: MysqlTables): Promise<StoredColumn[]> {
   const rows = await select(session, {
-    sql: (columns) => sql`select ${columns} from information_schema.columns where table_schema = ${OWN_DATABASE}`,
+    sql: (columns) =>
+      escapedSql`select ${columns} from information_schema.columns where table_schema = ${OWN_DATABASE}`,
     columns: { table: text("table_name"), column: text("lower(column_name)") },
   });
   return rows.map((row) => ({ ...row, outboxTable: TABLE_NAMES.find((name) => prefix + name === row.table) ?? null }));

@@ -19,7 +19,7 @@ import { text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { DATABASE_CLOCK, raw, sql, type SqlText, type SqlValue, valuesTable } from "./sql.ts";
+import { DATABASE_CLOCK, escapedSql, raw, type SqlText, type SqlValue, valuesTable } from "./escaped_sql.ts";
 import { KEY_SLOT } from "./statements/fragments/events.ts";
 import { idsOf } from "./statements/fragments/rows.ts";
 import type { MysqlTransaction } from "./transaction.ts";
@@ -49,7 +49,7 @@ export async function takeDedupeKeys(
     table: dedupeKeys,
     valueByDigest: ownerByDigest,
     // IGNORE takes a shared lock on an existing key, so that duplicates do not wait for each other.
-    insert: (newKeys) => sql`insert ignore into ${dedupeKeys} ${newKeys}`,
+    insert: (newKeys) => escapedSql`insert ignore into ${dedupeKeys} ${newKeys}`,
   });
 
   if (insertedCount < ROWS_PER_KEY * ownerByDigest.size) {
@@ -61,7 +61,7 @@ export async function takeDedupeKeys(
         ownerByDigest.set(digest, eventId);
       } else {
         // The key's event was deleted by hand, so the new event takes the key over.
-        await session.execute(sql`
+        await session.execute(escapedSql`
           update ${dedupeKeys}
           set event_id = ${ownerByDigest.get(digest)}
           where digest = ${bytesOf(digest)} and slot = ${KEY_SLOT} and ${tx.isCurrent}`);
@@ -92,14 +92,14 @@ export async function lockKeys(
     await insertWithGuards(tx, tx.sessionFor("serialize the keys"), {
       table: locks,
       valueByDigest: new Map(batch.map((digest) => [digest, DATABASE_CLOCK])),
-      insert: (newKeys) => sql`insert into ${locks} ${newKeys} on duplicate key update used_at = new_key.value`,
+      insert: (newKeys) => escapedSql`insert into ${locks} ${newKeys} on duplicate key update used_at = new_key.value`,
     });
   }
 }
 
 /** Deletes the keys with these digests. */
 export async function deleteKeys(tx: MysqlSession, table: SqlText, digests: readonly string[]): Promise<void> {
-  if (digests.length > 0) await tx.execute(sql`delete key_row from ${listedKeys(table, "key_row", digests)}`);
+  if (digests.length > 0) await tx.execute(escapedSql`delete key_row from ${listedKeys(table, "key_row", digests)}`);
 }
 
 /** A `from` clause that finds each row by its whole primary key, so that the statement scans and locks no range. */
@@ -111,7 +111,7 @@ export function listedKeys(
 ): SqlText {
   const row = raw(alias);
   const primaryKeys = digests.flatMap((digest) => slots.map((slot) => [bytesOf(digest), slot]));
-  return sql`${valuesTable("listed (digest, slot)", primaryKeys)}
+  return escapedSql`${valuesTable("listed (digest, slot)", primaryKeys)}
     straight_join ${table} ${row} force index (primary) on ${row}.digest = listed.digest and ${row}.slot = listed.slot`;
 }
 
@@ -143,14 +143,14 @@ async function insertWithGuards(
   const rows = digests.flatMap((digest) =>
     [...guardSlots, KEY_SLOT].map((slot) => [bytesOf(digest), slot, valueByDigest.get(digest)])
   );
-  const newKeys = sql`
+  const newKeys = escapedSql`
     select new_key.*
     from ${valuesTable("new_key (digest, slot, value)", rows)}
     where ${tx.isCurrent}`;
   // Queued together, so that the application cannot commit the guards.
   const [affectedRows] = await Promise.all([
     session.execute(insert(newKeys)),
-    session.execute(sql`delete guard from ${listedKeys(table, "guard", digests, guardSlots)}`),
+    session.execute(escapedSql`delete guard from ${listedKeys(table, "guard", digests, guardSlots)}`),
   ]);
   return affectedRows;
 }
@@ -163,7 +163,7 @@ function readDedupeKeys(
 ): Promise<{ digest: string; eventId: string }[]> {
   return select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedKeys(dedupeKeys, "key_row", digests)}
       for share`,
@@ -180,7 +180,7 @@ async function existingEvents(
   if (ids.length === 0) return new Set();
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${valuesTable("listed (id)", ids.map((id) => [id]))}
       straight_join ${events} event force index (primary) on event.id = listed.id

@@ -11,7 +11,7 @@ import { bytesOf, deleteKeys, listedKeys } from "./key_locks.ts";
 import { nameOfTable } from "./own_database.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { DATABASE_CLOCK, micros, sql, type SqlText } from "./sql.ts";
+import { DATABASE_CLOCK, escapedSql, micros, type SqlText } from "./escaped_sql.ts";
 
 const log = logger(["storage"]);
 
@@ -60,13 +60,13 @@ export class LockSweeper {
 
   /** Pages through the old rows without locks. Deletes those of each page that it can lock, and that are still old. */
   async sweep(): Promise<void> {
-    const isOld = sql`key_row.used_at < ${DATABASE_CLOCK} - ${micros(LOCK_RETENTION_MS)}`;
+    const isOld = escapedSql`key_row.used_at < ${DATABASE_CLOCK} - ${micros(LOCK_RETENTION_MS)}`;
     const columns = { digest: text("hex(key_row.digest)") };
     let after = "";
     while (!this.#isStopped) {
       const page = await select(this.#session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${this.#locks} key_row
           where key_row.digest > ${bytesOf(after)} and ${isOld}
@@ -78,7 +78,7 @@ export class LockSweeper {
       await this.#session.atomically(async (tx) => {
         const locked = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${listedKeys(this.#locks, "key_row", page.map(({ digest }) => digest))}
             where ${isOld}

@@ -28,7 +28,7 @@ import { addMissing, requeue } from "./statements/reopen.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew } from "./settle.ts";
-import { clock, sql } from "./sql.ts";
+import { clock, escapedSql } from "./escaped_sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { OWN_DATABASE } from "./own_database.ts";
@@ -50,7 +50,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
     const session = this.#connections.sessionOf("identify the database", within, "work, short timeout");
     const [database] = await select(session, {
-      sql: (columns) => sql`select ${columns} from dual where not (@@read_only or @@innodb_read_only)`,
+      sql: (columns) => escapedSql`select ${columns} from dual where not (@@read_only or @@innodb_read_only)`,
       columns: { serverId: text("@@server_uuid"), name: nullable(text(OWN_DATABASE)) },
     });
     return database && `${database.serverId} ${database.name ?? ""}`;
@@ -62,7 +62,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     await this.#session("reset the outbox").atomically(async (tx) => {
       for (const table of Object.values(tables)) {
         // `sql_safe_updates` refuses a delete that has neither a key nor a limit.
-        await tx.execute(sql`delete from ${table} limit ${Number.MAX_SAFE_INTEGER}`);
+        await tx.execute(escapedSql`delete from ${table} limit ${Number.MAX_SAFE_INTEGER}`);
       }
     });
   }
@@ -107,7 +107,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
       : listedDeliveries(this.#tables, "delivery", [deliveryId]);
     const rows = await select(this.#session("read failed attempts"), {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${deliveries}
         where delivery.event_id = ${eventId} and delivery.failures is not null`,
@@ -120,7 +120,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   async inspect(now?: Instant): Promise<Inspection> {
     const session = this.#session("inspect the database");
     const [server] = await select(session, {
-      sql: (columns) => sql`select ${columns}`,
+      sql: (columns) => escapedSql`select ${columns}`,
       columns: { now: instant(clock(now)), hasBinaryLog: flag("@@log_bin") },
     });
     const missing = await missingObjects(session, this.#tables, mysqlMigrations(this.#tables.prefix));

@@ -2,7 +2,7 @@
  * Keeps statements to the storage's database, although a `USE` may have moved their connection. Statements are built
  * before the name is known, so they carry a comment in its place. No value can contain one; see `PLAIN_TEXT`.
  */
-import { quoted, raw, sql, type SqlText } from "./sql.ts";
+import { escapedSql, quoted, raw, type SqlText } from "./escaped_sql.ts";
 
 const QUALIFIER = "/*own.*/";
 
@@ -22,5 +22,8 @@ export function nameOfTable({ text }: SqlText): string {
 /** Writes the database's name into a statement. */
 export function inDatabase(text: string, name: string): string {
   // In this order, because a quoted name can contain either comment.
-  return text.replaceAll(OWN_DATABASE.text, () => sql`${name}`.text).replaceAll(QUALIFIER, () => `${quoted(name)}.`);
+  return text.replaceAll(OWN_DATABASE.text, () => escapedSql`${name}`.text).replaceAll(
+    QUALIFIER,
+    () => `${quoted(name)}.`,
+  );
 }

@@ -6,7 +6,7 @@ import { OWN_DATABASE, ownTable } from "./own_database.ts";
 import type { MysqlGrants, MysqlRight } from "./roles.ts";
 import { selectValues } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { quoted, raw, sql } from "./sql.ts";
+import { escapedSql, quoted, raw } from "./escaped_sql.ts";
 
 /** Access denied to a table or a column. */
 const DENIED: readonly unknown[] = [1142, 1143];
@@ -62,10 +62,10 @@ export async function missingRights(session: MysqlSession, prefix: string, needs
 export async function isDenied(session: MysqlSession, table: string, right: MysqlRight, column = ""): Promise<boolean> {
   const own = ownTable(table);
   const statements = {
-    select: sql`select * from ${own} where false`,
-    insert: sql`explain insert into ${own} values ()`,
-    update: sql`explain update ${own} set ${raw(column)} = '' where false`,
-    delete: sql`explain delete from ${own} where false`,
+    select: escapedSql`select * from ${own} where false`,
+    insert: escapedSql`explain insert into ${own} values ()`,
+    update: escapedSql`explain update ${own} set ${raw(column)} = '' where false`,
+    delete: escapedSql`explain delete from ${own} where false`,
   };
   try {
     await session.tryQuery(statements[right], NO_SUCH_TABLE);
@@ -104,7 +104,7 @@ async function accountOf(session: MysqlSession): Promise<Account> {
     userAtHost: text("current_user()"),
     isServerReadOnly: flag("@@read_only or @@innodb_read_only"),
     isSessionReadOnly: flag("@@transaction_read_only"),
-    isDatabaseReadOnly: flag(sql`(
+    isDatabaseReadOnly: flag(escapedSql`(
       select options like '%READ ONLY=1%'
       from information_schema.schemata_extensions
       where schema_name = ${OWN_DATABASE}

@@ -6,7 +6,7 @@ import { countReopen } from "./statements/reopen.ts";
 import { pruneQueries } from "./statements/prune.ts";
 import { select } from "./select.ts";
 import type { MysqlQueries } from "./session.ts";
-import { raw, sql } from "./sql.ts";
+import { escapedSql, raw } from "./escaped_sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { backlogQueries } from "./statements/backlog.ts";
 import { cleanupQueries } from "./statements/cleanup.ts";
@@ -66,7 +66,8 @@ export function mysqlRunner(connections: Connections): Runner {
     session(what, route, within) {
       const session = connections.sessionOf(what, within, sessionKindOfRead(route));
       return {
-        select: (read) => select(session, { ...read, sql: (columns) => raw(sql`${read.sql(columns)}`.text.trim()) }),
+        select: (read) =>
+          select(session, { ...read, sql: (columns) => raw(escapedSql`${read.sql(columns)}`.text.trim()) }),
         examineLeases: (source, now) => runningAmong(session, connections.tables, { source, alias: "delivery", now }),
       };
     },

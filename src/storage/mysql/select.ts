@@ -1,7 +1,7 @@
 /** Runs MySQL selects whose result columns have names. */
 import { type ColumnsOf, instantFromMicros, rowDecoder } from "../sql/columns.ts";
 import type { MysqlSession } from "./session.ts";
-import { columns as selectList, sql, type SqlText, unionAll } from "./sql.ts";
+import { columns as selectList, escapedSql, type SqlText, unionAll } from "./escaped_sql.ts";
 
 /** A select as it is written. */
 export interface Select<Row> {
@@ -17,7 +17,7 @@ export function select<Row>(session: MysqlSession, statement: Select<Row>): Prom
 
 /** Selects expressions that need no table, such as `database()`. */
 export async function selectValues<Row>(session: MysqlSession, columns: ColumnsOf<Row>): Promise<Row> {
-  const [row] = await select<Row>(session, { sql: (columns) => sql`select ${columns}`, columns });
+  const [row] = await select<Row>(session, { sql: (columns) => escapedSql`select ${columns}`, columns });
   return row!;
 }
 

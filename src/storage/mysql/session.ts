@@ -1,6 +1,6 @@
 /** How MySQL's queries reach the database. */
 import type { Query } from "../sql/backend_queries/query.ts";
-import type { SqlText } from "./sql.ts";
+import type { SqlText } from "./escaped_sql.ts";
 
 /** A result row. Every value is text; see `columns`. */
 export type TextRow = readonly (string | null)[];

@@ -14,7 +14,7 @@ import { isForgotten, latestClaims } from "../sql/settle.ts";
 import type { Renewal } from "../contract/storage.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import type { MysqlSession } from "./session.ts";
-import { micros, raw, type SqlText } from "./sql.ts";
+import { micros, raw, type SqlText } from "./escaped_sql.ts";
 import { writeRows } from "./statements/fragments/rows.ts";
 import {
   CLAIM_COLUMNS,

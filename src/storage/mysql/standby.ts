@@ -3,7 +3,7 @@ import { realSleep } from "../../util/clock.ts";
 import { NO_STANDBY, type StandbyState } from "../contract/standby.ts";
 import { ACCESS_TO_TABLE_DENIED } from "./drivers/errors.ts";
 import type { MysqlSession } from "./session.ts";
-import { sql } from "./sql.ts";
+import { escapedSql } from "./escaped_sql.ts";
 
 /** On a busy server, some commit is always waiting for a moment. */
 const SAMPLE_GAP_MS = 2_000;
@@ -28,10 +28,10 @@ export async function inspectStandby(session: MysqlSession): Promise<StandbyStat
 
 /** A member that cannot reach more than half of its group keeps every commit waiting. */
 async function groupState(session: MysqlSession): Promise<StandbyState["group"]> {
-  const [groupName] = await session.query(sql`show global variables like 'group_replication_group_name'`);
+  const [groupName] = await session.query(escapedSql`show global variables like 'group_replication_group_name'`);
   if (!groupName?.[1]) return undefined;
   const members = await session.tryQuery(
-    sql`select member_state from performance_schema.replication_group_members`,
+    escapedSql`select member_state from performance_schema.replication_group_members`,
     ACCESS_TO_TABLE_DENIED,
   );
   if (members === null) return "hidden";
@@ -40,7 +40,7 @@ async function groupState(session: MysqlSession): Promise<StandbyState["group"]>
 }
 
 async function countersIfWaiting(session: MysqlSession): Promise<Counters | null> {
-  const rows = await session.query(sql`show global status like 'Rpl_semi_sync_%'`);
+  const rows = await session.query(escapedSql`show global status like 'Rpl_semi_sync_%'`);
   const status = new Map(rows.map(([name, value]) => [name!.toLowerCase(), value!]));
   const prefix = ["rpl_semi_sync_source", "rpl_semi_sync_master"]
     .find((prefix) => Number(status.get(`${prefix}_wait_sessions`)) > 0);

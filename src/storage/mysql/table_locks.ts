@@ -3,7 +3,7 @@ import { isReadOnly } from "./drivers/errors.ts";
 import { TABLE_NAMES } from "./identifiers.ts";
 import { ownTable } from "./own_database.ts";
 import type { MysqlSession } from "./session.ts";
-import { sql } from "./sql.ts";
+import { escapedSql } from "./escaped_sql.ts";
 import { rejectionScope } from "../connection/errors.ts";
 
 const LOCK_WAIT_TIMEOUT = 1205;
@@ -25,7 +25,9 @@ export async function tableLocks(session: MysqlSession, prefix: string): Promise
 
 /** Takes the metadata lock of a write, and touches no row. False for a table that is missing or may not be written. */
 async function isLocked(session: MysqlSession, table: string): Promise<boolean> {
-  const probe = sql`select /*+ set_var(lock_wait_timeout = 1) */ 1 from ${ownTable(table)} where false for update`;
+  const probe = escapedSql`select /*+ set_var(lock_wait_timeout = 1) */ 1 from ${
+    ownTable(table)
+  } where false for update`;
   try {
     return await session.tryQuery(probe, LOCK_WAIT_TIMEOUT) === null;
   } catch (error) {

@@ -8,7 +8,7 @@ import { guardConnection, SCOPE } from "./connection/guarded_connection.ts";
 import { JoinedTransaction, transactionEnded } from "./connection/joined_transaction.ts";
 import { ManagedTransaction, type StatementFailure } from "./connection/managed_transaction.ts";
 import { type MysqlSession, sessionOver } from "./session.ts";
-import { raw, sql, type SqlText } from "./sql.ts";
+import { escapedSql, raw, type SqlText } from "./escaped_sql.ts";
 
 const ENDED = "Cannot use this transaction: it has ended; await what is done in it";
 
@@ -202,7 +202,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   /** @throws {TypeError} if this is a joined transaction, and it has ended */
   async requireCurrent(what: string): Promise<void> {
     if (!this.isJoined) return;
-    if ((await this.sessionFor(what).query(sql`select 1 from dual where ${this.isCurrent}`)).length === 0) {
+    if ((await this.sessionFor(what).query(escapedSql`select 1 from dual where ${this.isCurrent}`)).length === 0) {
       throw transactionEnded(what);
     }
   }
@@ -242,7 +242,7 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
   async beginSavepoint(acknowledged: readonly Fence[] = []): Promise<MysqlSavepoint<Tx>> {
     const name = raw(`owed_${++savepointCount}`);
     const { session } = this;
-    await session.query(sql`savepoint ${name}`);
+    await session.query(escapedSql`savepoint ${name}`);
     const failedBefore = this.#transaction instanceof ManagedTransaction ? this.#transaction.failure : undefined;
     const client = this.isJoined ? { client: this.#client! } : {};
     const tx = new MysqlTransaction(this.#connections, this.#transaction, { outer: this, acknowledged, ...client });
@@ -256,8 +256,8 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return {
       tx,
       failure: () => tx.failure === failedBefore ? undefined : tx.failure,
-      release: () => end(sql`release savepoint ${name}`),
-      undo: () => end(sql`rollback to ${name}`),
+      release: () => end(escapedSql`release savepoint ${name}`),
+      undo: () => end(escapedSql`rollback to ${name}`),
     };
   }
 

@@ -19,7 +19,7 @@ import {
 } from "../../../mod.ts";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { quoted, raw } from "../../../src/storage/mysql/sql.ts";
+import { quoted, raw } from "../../../src/storage/mysql/escaped_sql.ts";
 import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";

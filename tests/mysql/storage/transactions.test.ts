@@ -5,7 +5,7 @@ import { checkOutbox, createOutbox, deliverPending, event, fire, pruneEvents, re
 import { LockSweeper } from "../../../src/storage/mysql/lock_sweeper.ts";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import { raw } from "../../../src/storage/mysql/sql.ts";
+import { raw } from "../../../src/storage/mysql/escaped_sql.ts";
 import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";

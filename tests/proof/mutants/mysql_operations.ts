@@ -124,8 +124,8 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ],
     [
       "MySQL: a prune keeps owed deliveries",
-      "sql`delivery.completed_at is null or",
-      "sql`false or",
+      "escapedSql`delivery.completed_at is null or",
+      "escapedSql`false or",
       "keeps an event with owed deliveries",
       SUITE,
     ],

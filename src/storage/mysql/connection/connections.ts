@@ -14,7 +14,7 @@ import type { Migration, StorageTransaction } from "../../contract/storage.ts";
 import { inDatabase } from "../own_database.ts";
 import { selectValues } from "../select.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";
-import { quoted, raw, withAllRows } from "../sql.ts";
+import { quoted, raw, withAllRows } from "../escaped_sql.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import {
   cutConnection,

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { KEY_SLOT } from "../statements/fragments/events.ts";
 import type { SendOptions } from "../session.ts";
-import { DATABASE_CLOCK, sql, type SqlText } from "../sql.ts";
+import { DATABASE_CLOCK, escapedSql, type SqlText } from "../escaped_sql.ts";
 import type { Connections } from "./connections.ts";
 import { type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
 import { DUPLICATE_KEY } from "../drivers/errors.ts";
@@ -49,7 +49,7 @@ export class JoinedTransaction {
     this.#connections = connections;
     const { locks } = connections.tables;
     const marker = randomBytes(32);
-    this.isCurrent = sql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
+    this.isCurrent = escapedSql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
     const mark = async (joined: DriverConnection): Promise<void> => {
       this.#connection = joined;
       this.#owner = ownerOf(joined);
@@ -112,7 +112,7 @@ export class JoinedTransaction {
    */
   async #writeMarker(joined: DriverConnection, marker: Uint8Array): Promise<void> {
     const connections = this.#connections;
-    const insert = sql`
+    const insert = escapedSql`
       insert into ${connections.tables.locks} (digest, slot, used_at)
       values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
     const write = (toleratedErrno?: number): Promise<unknown> =>

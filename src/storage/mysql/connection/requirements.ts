@@ -3,7 +3,7 @@ import { flag, nullable, text } from "../../sql/columns.ts";
 import { OWN_DATABASE } from "../own_database.ts";
 import { selectValues } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { sql } from "../sql.ts";
+import { escapedSql } from "../escaped_sql.ts";
 import { type MysqlTables, TABLE_NAMES } from "../identifiers.ts";
 
 /** Earlier releases can lose a committed XA transaction in a crash. */
@@ -29,7 +29,7 @@ export function readSetup(session: MysqlSession, { prefix }: MysqlTables): Promi
     version: text("version()"),
     database: nullable(text(OWN_DATABASE)),
     logsStatements: flag("@@log_bin and @@binlog_format = 'STATEMENT'"),
-    nonInnoDbTable: nullable(text(sql`(
+    nonInnoDbTable: nullable(text(escapedSql`(
       select min(table_name)
       from information_schema.tables
       where table_schema = ${OWN_DATABASE} and table_name in (${names}) and engine <> 'InnoDB'

@@ -1,4 +1,4 @@
-import { columns, sql, withAllRows } from "../sql.ts";
+import { columns, escapedSql, withAllRows } from "../escaped_sql.ts";
 import {
   type DriverConnection,
   type DriverPool,
@@ -62,7 +62,7 @@ export class StartingDatabase {
 
   /** Bypasses `select`, so that the name is recorded before anyone handles the reply to a later statement. */
   #observe(connection: DriverConnection): void {
-    const statement = withAllRows(sql`select ${columns("database()")}`.text);
+    const statement = withAllRows(escapedSql`select ${columns("database()")}`.text);
     sendStatement(connection, statement).then((rows) => {
       const [[name]] = rows as [[string | null]];
       this.#observed ??= name;

@@ -25,7 +25,7 @@ import { DEADLOCK, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
 import { ownTable } from "../own_database.ts";
 import { select, selectValues } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { DATABASE_CLOCK, raw, sql, type SqlText } from "../sql.ts";
+import { DATABASE_CLOCK, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import { createTables } from "./001_tables.ts";
 import { createDeclarations } from "./002_declarations.ts";
 import { existingObjects, objectsCreatedBy } from "./schema_objects.ts";
@@ -52,7 +52,7 @@ export function mysqlMigrations(prefix: string): readonly Migration[] {
 
 /** The name of the lock that migrators of these tables take. Such names are server-wide, and at most 64 characters. */
 export function migrationLock(prefix: string): SqlText {
-  return sql`concat('owed:', sha2(concat(hex(database()), '.', ${prefix}), 224))`;
+  return escapedSql`concat('owed:', sha2(concat(hex(database()), '.', ${prefix}), 224))`;
 }
 
 /** Lists and applies the pending migrations of a prefix. */
@@ -92,12 +92,12 @@ export class MysqlMigrator {
       });
       await this.#lock(session, lock);
       try {
-        await session.execute(sql`set session lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}`);
+        await session.execute(escapedSql`set session lock_wait_timeout = ${LOCK_ATTEMPT_SECONDS}`);
         return await this.#applyPending(session);
       } finally {
         // These fail only on a lost connection, which holds nothing. Its first error is the one to report.
-        await session.execute(sql`set session lock_wait_timeout = ${previousTimeout}`).catch(() => {});
-        await session.execute(sql`do release_lock(${lock})`).catch(() => {});
+        await session.execute(escapedSql`set session lock_wait_timeout = ${previousTimeout}`).catch(() => {});
+        await session.execute(escapedSql`do release_lock(${lock})`).catch(() => {});
       }
     });
   }
@@ -105,7 +105,9 @@ export class MysqlMigrator {
   /** Logs before waiting, so that a hung holder does not block it silently. */
   async #lock(session: MysqlSession, lock: SqlText): Promise<void> {
     const tryLock = async (waitSeconds: number): Promise<boolean> => {
-      const { isGranted } = await selectValues(session, { isGranted: flag(sql`get_lock(${lock}, ${waitSeconds})`) });
+      const { isGranted } = await selectValues(session, {
+        isGranted: flag(escapedSql`get_lock(${lock}, ${waitSeconds})`),
+      });
       return isGranted;
     };
     if (await tryLock(0)) return;
@@ -154,7 +156,7 @@ export class MysqlMigrator {
     const name = this.#prefix + table;
     try {
       return await select(session, {
-        sql: (columns) => sql`select ${columns} from ${ownTable(name)}`,
+        sql: (columns) => escapedSql`select ${columns} from ${ownTable(name)}`,
         columns: { version: integer("version"), name: text("name"), checksum: text("checksum") },
       });
     } catch (error) {

@@ -3,7 +3,7 @@ import { text } from "../../sql/columns.ts";
 import { OWN_DATABASE } from "../own_database.ts";
 import { selectUnion } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { sql } from "../sql.ts";
+import { escapedSql } from "../escaped_sql.ts";
 import { type MysqlTables, TABLE_NAMES } from "../identifiers.ts";
 
 const TABLE = /create table if not exists `(\w+)` \(\n([\s\S]*?)\n\)/g;
@@ -21,15 +21,17 @@ export function objectsCreatedBy(script: string): Map<string, string[]> {
 
 /** The objects under the outbox's names that this user can see. An invisible index is of no use, and is omitted. */
 export async function existingObjects(session: MysqlSession, { prefix }: MysqlTables): Promise<Set<string>> {
-  const isOurs = sql`table_schema = ${OWN_DATABASE} and table_name in (${TABLE_NAMES.map((name) => prefix + name)})`;
+  const isOurs = escapedSql`table_schema = ${OWN_DATABASE} and table_name in (${
+    TABLE_NAMES.map((name) => prefix + name)
+  })`;
   const parts = await selectUnion(session, [
     {
-      sql: (columns) => sql`select ${columns} from information_schema.columns where ${isOurs}`,
+      sql: (columns) => escapedSql`select ${columns} from information_schema.columns where ${isOurs}`,
       columns: { kind: text("'column'"), table: text("table_name"), name: text("lower(column_name)") },
     },
     {
       sql: (columns) =>
-        sql`select ${columns} from information_schema.statistics where ${isOurs} and is_visible = 'YES'`,
+        escapedSql`select ${columns} from information_schema.statistics where ${isOurs} and is_visible = 'YES'`,
       columns: { kind: text("'index'"), table: text("table_name"), name: text("lower(index_name)") },
     },
   ]);

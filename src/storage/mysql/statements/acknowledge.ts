@@ -6,7 +6,7 @@ import type { FencedSettlement } from "../../contract/settlement.ts";
 import { isForgotten } from "../../sql/settle.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import type { MysqlSession } from "../session.ts";
-import { DATABASE_CLOCK, integers, sql } from "../sql.ts";
+import { DATABASE_CLOCK, escapedSql, integers } from "../escaped_sql.ts";
 import { isHeldByClaim } from "./fragments/leases.ts";
 import { updateRows } from "./fragments/rows.ts";
 import { successAssignments } from "./settle.ts";
@@ -22,15 +22,15 @@ export async function writeSuccessFirst(
   { deliveries }: MysqlTables,
   success: FencedSettlement,
 ): Promise<boolean> {
-  const isSafelyHeld = sql`${isHeldByClaim("delivery", success.fence)}
+  const isSafelyHeld = escapedSql`${isHeldByClaim("delivery", success.fence)}
     and delivery.leased_until > ${DATABASE_CLOCK}
     and delivery.lapses = 0`;
   const write = isForgotten(success)
-    ? sql`
+    ? escapedSql`
       delete delivery
       from ${deliveries} delivery force index (primary)
       where ${isSafelyHeld}`
-    : sql`
+    : escapedSql`
       update ${deliveries} delivery force index (primary)
       set ${successAssignments("delivery")}
       where ${isSafelyHeld}`;
@@ -47,13 +47,13 @@ export function refreshCompletionTime(
     table: deliveries,
     alias: "delivery",
     ids,
-    set: sql`delivery.completed_at = ${DATABASE_CLOCK}`,
+    set: escapedSql`delivery.completed_at = ${DATABASE_CLOCK}`,
   });
 }
 
 /** Whether the id names another session that uses our account and is running a statement. */
 export async function isOwnBusySession(session: MysqlSession, threadId: number): Promise<boolean> {
-  const lookup = sql`
+  const lookup = escapedSql`
     select 1
     from information_schema.processlist
     where id = ${threadId}
@@ -65,9 +65,9 @@ export async function isOwnBusySession(session: MysqlSession, threadId: number):
 
   // MySQL 9 cannot read that table while any session's statement contains a character outside utf8mb3, such as an
   // emoji. SHOW still works, but is only the fallback, because `sql_select_limit` can cut its list short.
-  const accounts = await session.query(sql`select substring_index(user(), '@', 1)`);
+  const accounts = await session.query(escapedSql`select substring_index(user(), '@', 1)`);
   const ownUser = accounts[0]![0];
-  const sessions = await session.query(sql`show processlist`);
+  const sessions = await session.query(escapedSql`show processlist`);
   // The last condition skips the session that is running this SHOW.
   return sessions.some(([id, user, _host, _database, command, _time, _state, statement]) =>
     Number(id) === threadId && user === ownUser && command !== "Sleep" && statement !== "show processlist"
@@ -76,7 +76,7 @@ export async function isOwnBusySession(session: MysqlSession, threadId: number):
 
 /** Ends another session, without waiting for its rollback. */
 export function kill(session: MysqlSession, threadId: number): Promise<unknown> {
-  return session.query(sql`kill ${threadId}`);
+  return session.query(escapedSql`kill ${threadId}`);
 }
 
 /** Waits until no other transaction has these deliveries locked, or fails after `timeoutMs`. */
@@ -86,7 +86,7 @@ export function waitForLocks(
   ids: readonly string[],
   timeoutMs: number,
 ): Promise<unknown> {
-  return session.query(sql`
+  return session.query(escapedSql`
       select /*+ max_execution_time(${timeoutMs}) */ 1
       from ${deliveries} delivery force index (primary)
       where delivery.id in (${integers(ids)})

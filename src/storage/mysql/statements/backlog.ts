@@ -4,7 +4,7 @@ import type { BacklogQueries } from "../../sql/backend_queries/relay.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { joinSql, raw, sql } from "../sql.ts";
+import { escapedSql, joinSql, raw } from "../escaped_sql.ts";
 import { listedDeliveries } from "./fragments/lists.ts";
 import { candidateOf } from "./fragments/order_keys.ts";
 import { isOwedTo } from "./fragments/queues.ts";
@@ -21,7 +21,7 @@ export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries
     async countClaimed(session, { receiverKeys, now }) {
       if (receiverKeys.length === 0) return [];
       const leasedByReceiver = receiverKeys.map((receiverKey) =>
-        sql`
+        escapedSql`
         select *
         from (
           select queued.id, queued.receiver_key, queued.order_key, queued.leased_until, queued.available_at
@@ -37,11 +37,11 @@ export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries
         where keyed.order_phase = 'owed' and keyed.receiver_key = ${receiverKey} and keyed.is_waiting = 0`
       );
       const leased = joinSql(leasedByReceiver, "union all");
-      const source = sql`(${leased}) delivery where true`;
+      const source = escapedSql`(${leased}) delivery where true`;
       const isRunning = await runningAmong(session, tables, { source, alias: "delivery", now });
       const rows = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (${leased}) delivery
           where ${isRunning}
@@ -59,9 +59,9 @@ export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries
     predecessor(session, { deliveryId }) {
       const candidateId = candidateOf(tables, raw("delivery.receiver_key"), raw("delivery.order_key"));
       return select(session, {
-        sql: (columns) => sql`select ${columns} from ${listedDeliveries(tables, "delivery", [deliveryId])}`,
+        sql: (columns) => escapedSql`select ${columns} from ${listedDeliveries(tables, "delivery", [deliveryId])}`,
         columns: {
-          deadId: nullable(text(sql`(
+          deadId: nullable(text(escapedSql`(
             select min(dead.id)
             from ${deliveries} dead force index (ordered)
             where dead.order_phase = 'blocking'
@@ -69,7 +69,7 @@ export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries
               and dead.queue_key = delivery.order_key
               and dead.id < delivery.id
           )`)),
-          candidateId: nullable(text(sql`nullif(${candidateId}, delivery.id)`)),
+          candidateId: nullable(text(escapedSql`nullif(${candidateId}, delivery.id)`)),
         },
       });
     },

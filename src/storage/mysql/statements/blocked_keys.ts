@@ -11,7 +11,7 @@ import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { clock, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import { listedDeliveries } from "./fragments/lists.ts";
 import { batchesOf, idsOf, updateRows } from "./fragments/rows.ts";
 
@@ -27,7 +27,7 @@ export function blockedKeyQueries(
     async blocked(session, { receiverKeys, maxNamed }) {
       const rows = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (
             select first_dead.receiver_key, first_dead.id,
@@ -73,7 +73,7 @@ export function blockedKeyQueries(
     blocking: (session, { receiverKey, eventKey }) =>
       select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${tables.deliveries} delivery force index (ordered)
           where ${blocksKey("delivery", receiverKey, eventKey)}`,
@@ -88,7 +88,7 @@ export function blockedKeyQueries(
       session.atomically(async (tx) => {
         const found = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${tables.deliveries} delivery force index (ordered)
             where ${blocksKey("delivery", receiverKey, eventKey)}
@@ -99,7 +99,7 @@ export function blockedKeyQueries(
         const wantedIds = idsOf(found).filter((id) => onlyIds?.has(BigInt(id)) ?? true);
         const locked = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${listedDeliveries(tables, "delivery", wantedIds)}
             where delivery.order_phase = 'blocking'
@@ -111,7 +111,7 @@ export function blockedKeyQueries(
             table: tables.deliveries,
             alias: "delivery",
             ids,
-            set: sql`delivery.passed_at = ${clock(now)}`,
+            set: escapedSql`delivery.passed_at = ${clock(now)}`,
           });
         }
         return locked;
@@ -127,8 +127,8 @@ function blocksKey(alias: string, receiverKey: string, eventKey: string): SqlTex
   const delivery = raw(alias);
   // The separators are passed as values. Plain literals would have the connection's collation, which conflicts with the
   // key's.
-  const separator = sql`if(${delivery}.target_digest = '', ${""}, ${"#"})`;
-  return sql`${delivery}.order_phase = 'blocking'
+  const separator = escapedSql`if(${delivery}.target_digest = '', ${""}, ${"#"})`;
+  return escapedSql`${delivery}.order_phase = 'blocking'
     and ${delivery}.receiver_key = ${receiverKey}
     and (
       ${delivery}.queue_key = ${eventKey}

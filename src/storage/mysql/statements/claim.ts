@@ -15,7 +15,7 @@ import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "
 import type { MysqlTables } from "../identifiers.ts";
 import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, integers, micros, raw, sql, type SqlText, valuesTable, when } from "../sql.ts";
+import { clock, escapedSql, integers, micros, raw, type SqlText, valuesTable, when } from "../escaped_sql.ts";
 import { hasNoLiveLease, isHeldByClaim, isParked } from "./fragments/leases.ts";
 import { isDue, isOwedTo, isOwedToTarget } from "./fragments/queues.ts";
 import { idsOf, lockRows, updateRows } from "./fragments/rows.ts";
@@ -69,23 +69,23 @@ const QUEUED_COLUMNS: ColumnsOf<QueuedDelivery> = {
 };
 
 /** A claimable delivery's lease has lapsed if it is still set, unless the row was parked and so never started. */
-const HAS_LAPSED = sql`(delivery.leased_until is not null and not ${isParked("delivery")})`;
+const HAS_LAPSED = escapedSql`(delivery.leased_until is not null and not ${isParked("delivery")})`;
 
-const LAPSES_AFTER_CLAIM = sql`delivery.lapses + ${HAS_LAPSED}`;
+const LAPSES_AFTER_CLAIM = escapedSql`delivery.lapses + ${HAS_LAPSED}`;
 
 const EVENT_COLUMNS = { ...eventColumns("event"), recordedAt: instant("event.recorded_at") };
 
 /** Whether a delivery is owed, has no live lease, and meets its claim's own condition. */
 export function isClaimableWhere(condition: SqlText, now: Instant | undefined): SqlText {
-  return sql`delivery.completed_at is null
+  return escapedSql`delivery.completed_at is null
     and ${hasNoLiveLease("delivery", clock(now))}
     and ${condition}`;
 }
 
 /** Narrows a condition to the deliveries that have none of these ids. */
 export function excludingIds(condition: SqlText, ids: readonly string[]): SqlText {
-  const isNotExcluded = ids.length === 0 ? true : sql`delivery.id not in (${integers(ids)})`;
-  return sql`${condition} and ${isNotExcluded}`;
+  const isNotExcluded = ids.length === 0 ? true : escapedSql`delivery.id not in (${integers(ids)})`;
+  return escapedSql`${condition} and ${isNotExcluded}`;
 }
 
 /** The first `limit` matching deliveries of each queue. */
@@ -96,7 +96,7 @@ export function oldestOfEachQueue(
 ): Promise<QueuedDelivery[]> {
   const selects = cursors.map(({ key, from }): Select<QueuedDelivery> => ({
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deliveries} delivery force index (queue)
       where ${isOwedTo("delivery", key)}
@@ -121,7 +121,7 @@ export async function withoutIdle<Receiver extends { readonly key: string }>(
 ): Promise<readonly Receiver[]> {
   if (receivers.length <= MAX_UNFILTERED_RECEIVERS) return receivers;
   // Sorts by the index's leading columns too, because MySQL does not treat a correlated column as a constant.
-  const firstDueAt = sql`(
+  const firstDueAt = escapedSql`(
     select delivery.queue_at
     from ${deliveries} delivery force index (queue)
     where ${isOwedTo("delivery", raw("listed.receiver_key"))}
@@ -130,10 +130,10 @@ export async function withoutIdle<Receiver extends { readonly key: string }>(
   )`;
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${valuesTable("listed (list_index, receiver_key)", receivers.map(({ key }, index) => [index, key]))}
-      where ${dueBy ? sql`${firstDueAt} <= ${dueBy}` : sql`${firstDueAt} is not null`}`,
+      where ${dueBy ? escapedSql`${firstDueAt} <= ${dueBy}` : escapedSql`${firstDueAt} is not null`}`,
     columns: { index: integer("listed.list_index") },
   });
   return rows.map(({ index }) => receivers[index]!);
@@ -145,7 +145,7 @@ export async function withoutIdle<Receiver extends { readonly key: string }>(
 export function isAtOrAfter(alias: string, position: Position | undefined): SqlText {
   if (!position) return raw("true");
   const delivery = raw(alias);
-  return sql`(${delivery}.queue_at > ${position.availableAt}
+  return escapedSql`(${delivery}.queue_at > ${position.availableAt}
     or ${delivery}.queue_at = ${position.availableAt} and ${delivery}.id >= ${BigInt(position.id)})`;
 }
 
@@ -157,8 +157,8 @@ export function namedIds(only: ClaimOnlyRequest["only"]): readonly (string | big
 /** Whether a named delivery may start. A pending delivery that is named by its own id need not be due. */
 export function isReadyWhenNamed({ only, now }: ClaimOnlyRequest, mayStartInOrder: SqlText | undefined): SqlText {
   const due = isDue("delivery", { now });
-  const isReady = "eventIds" in only ? due : sql`(delivery.status = 'pending' or ${due})`;
-  return sql`${isReady} and ${mayStartInOrder ?? true}`;
+  const isReady = "eventIds" in only ? due : escapedSql`(delivery.status = 'pending' or ${due})`;
+  return escapedSql`${isReady} and ${mayStartInOrder ?? true}`;
 }
 
 /** Finds the candidates among the deliveries that `namedIds` selects. */
@@ -174,7 +174,7 @@ export function findNamed(
     : { index: raw("primary"), idColumn: raw("delivery.id") };
   return select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
           select ${columns}
           from ${deliveries} delivery force index (${index})
           where ${idColumn} in (${ids})
@@ -208,7 +208,7 @@ function oldestOfTarget(
   const { index, isOwed, availableAt } = target === ""
     ? {
       index: raw("queue"),
-      isOwed: sql`${isOwedTo("delivery", receiver.key)} and delivery.target_digest = ''`,
+      isOwed: escapedSql`${isOwedTo("delivery", receiver.key)} and delivery.target_digest = ''`,
       availableAt: raw("delivery.queue_at"),
     }
     : {
@@ -218,13 +218,13 @@ function oldestOfTarget(
     };
   return {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deliveries} delivery force index (${index})
       where ${isOwed}
         and ${isClaimable}
-        and ${when(from, (from) => sql`${availableAt} >= ${from}`)}
-        and ${ignoreBackoff || sql`${availableAt} <= ${clock(now)}`}
+        and ${when(from, (from) => escapedSql`${availableAt} >= ${from}`)}
+        and ${ignoreBackoff || escapedSql`${availableAt} <= ${clock(now)}`}
       order by ${availableAt}, delivery.id
       limit ${limit}`,
     columns: CANDIDATE_COLUMNS,
@@ -246,7 +246,7 @@ export function lockCandidates(
     where: isClaimable,
     columns: {
       ...lockedColumns(tables, now),
-      lapsedClaim: nullable(instant(sql`if(${HAS_LAPSED}, delivery.claimed_at, null)`)),
+      lapsedClaim: nullable(instant(escapedSql`if(${HAS_LAPSED}, delivery.claimed_at, null)`)),
     },
   });
 }
@@ -272,11 +272,11 @@ export function writeLeases(
     alias: "delivery",
     ids,
     // `lapses` comes first, because it must see the previous lease.
-    set: sql`
+    set: escapedSql`
         delivery.lapses = ${LAPSES_AFTER_CLAIM},
         delivery.leased_until = ${clock(now)} + ${micros(leaseMs)},
         delivery.claimed_by = ${worker},
-        delivery.claimed_at = ${nextClaimTime(sql`${lockedAt}`)}`,
+        delivery.claimed_at = ${nextClaimTime(escapedSql`${lockedAt}`)}`,
   });
 }
 
@@ -289,7 +289,7 @@ export function lockForTakeover(
 ): Promise<LockedDelivery[]> {
   return select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
         select ${columns}
         from ${tables.deliveries} delivery force index (primary)
         where ${isHeldByClaim("delivery", fence)}
@@ -298,7 +298,7 @@ export function lockForTakeover(
       ...lockedColumns(tables, now),
       lapses: integer("delivery.lapses"),
       // The row is no longer parked, so the next claim counts a lapse if this worker dies.
-      availableAt: instant(sql`if(${isParked("delivery")}, ${clock(now)}, delivery.available_at)`),
+      availableAt: instant(escapedSql`if(${isParked("delivery")}, ${clock(now)}, delivery.available_at)`),
     },
   });
 }
@@ -314,7 +314,7 @@ export function writeTakeover(
     table: tables.deliveries,
     alias: "delivery",
     ids: [fence.id],
-    set: sql`
+    set: escapedSql`
         delivery.claimed_by = ${worker},
         delivery.claimed_at = ${row.claimedAt},
         delivery.available_at = ${row.availableAt},
@@ -324,11 +324,11 @@ export function writeTakeover(
 
 /** Increases even under a frozen clock, so that no two claims of a row share a fence. */
 function nextClaimTime(now: SqlText): SqlText {
-  return sql`greatest(${now}, coalesce(delivery.claimed_at, 0) + 1)`;
+  return escapedSql`greatest(${now}, coalesce(delivery.claimed_at, 0) + 1)`;
 }
 
 function lockedColumns({ events }: MysqlTables, now: Instant | undefined): ColumnsOf<LockedDelivery> {
-  const payloadBytes = sql`(select event.payload_bytes from ${events} event where event.id = delivery.event_id)`;
+  const payloadBytes = escapedSql`(select event.payload_bytes from ${events} event where event.id = delivery.event_id)`;
   return {
     id: text("delivery.id"),
     eventId: text("delivery.event_id"),
@@ -356,7 +356,7 @@ export async function withEvents(
   const eventIds = [...new Set(rows.map(({ eventId }) => eventId))];
   const events = await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${tables.events} event force index (primary)
       where event.id in (${eventIds})`,

@@ -8,7 +8,7 @@ import { type ColumnsOf, flag, integer, text } from "../../sql/columns.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, raw, sql, type SqlText, valuesTable } from "../sql.ts";
+import { clock, escapedSql, raw, type SqlText, valuesTable } from "../escaped_sql.ts";
 import { candidateOf, hasNoRunningSibling, isNextForKey } from "./fragments/order_keys.ts";
 import { isDue, isOwedTo } from "./fragments/queues.ts";
 
@@ -59,8 +59,8 @@ export async function scanKeys(
   priorityKeys: readonly Select<FoundKey>[] = [],
 ): Promise<KeyToCheck[]> {
   const windows = scans.map((range, scan): Select<FoundKey> => ({
-    sql: (columns) => sql`select ${columns} from (${nextKeys(tables, range, window)}) scanned`,
-    columns: { scan: integer(sql`${scan}`), orderKey: text("scanned.order_key"), isPriority: flag("false") },
+    sql: (columns) => escapedSql`select ${columns} from (${nextKeys(tables, range, window)}) scanned`,
+    columns: { scan: integer(escapedSql`${scan}`), orderKey: text("scanned.order_key"), isPriority: flag("false") },
   }));
   const found = await selectUnion(session, [...windows, ...priorityKeys]);
   const countByScan = scans.map(() => 0);
@@ -74,7 +74,7 @@ export async function scanKeys(
 
 /** The columns that add a delivery's key to a scan as a priority key. */
 export function priorityKeyColumns(delivery: string, scan: number): ColumnsOf<FoundKey> {
-  return { scan: integer(sql`${scan}`), orderKey: text(`${delivery}.order_key`), isPriority: flag("true") };
+  return { scan: integer(escapedSql`${scan}`), orderKey: text(`${delivery}.order_key`), isPriority: flag("true") };
 }
 
 /**
@@ -91,7 +91,7 @@ export async function headsOf(
   if (keys.length === 0) return [];
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${candidatesOf(tables, "delivery", keys)}
       where ${condition}
@@ -105,7 +105,7 @@ export async function headsOf(
 export function candidatesOf(tables: MysqlTables, alias: string, keys: readonly KeyToCheck[]): SqlText {
   const delivery = raw(alias);
   const rows = keys.map(({ receiverKey, orderKey }, index) => [index, receiverKey, orderKey]);
-  return sql`${valuesTable("listed (key_index, receiver_key, order_key)", rows)}
+  return escapedSql`${valuesTable("listed (key_index, receiver_key, order_key)", rows)}
     straight_join ${tables.deliveries} ${delivery} force index (primary)
       on ${delivery}.id = ${candidateOf(tables, raw("listed.receiver_key"), raw("listed.order_key"))}`;
 }
@@ -122,7 +122,7 @@ export function distinctKeys(keys: readonly KeyToCheck[]): KeyToCheck[] {
  */
 function nextKeys({ deliveries }: MysqlTables, { receiverKey, digest, after = "" }: KeyScan, window: number): SqlText {
   if (digest) {
-    return sql`
+    return escapedSql`
       select delivery.target_key as order_key
       from ${deliveries} delivery force index (target_ordered)
       where delivery.owed_target = ${digest}
@@ -132,7 +132,7 @@ function nextKeys({ deliveries }: MysqlTables, { receiverKey, digest, after = ""
       order by delivery.receiver_key, delivery.owed_target, delivery.target_key
       limit ${window}`;
   }
-  return sql`
+  return escapedSql`
     select delivery.queue_key as order_key
     from ${deliveries} delivery force index (ordered)
     where delivery.order_phase = 'owed'
@@ -150,7 +150,7 @@ export function isDueAndMayStart(
   receivers: readonly OrderedReceiver[],
   due: { readonly now: Instant | undefined; readonly ignoreBackoff: boolean | undefined },
 ): SqlText {
-  return sql`${isDue("delivery", due)} and ${mayStart(tables, "delivery", receivers, due.now)}`;
+  return escapedSql`${isDue("delivery", due)} and ${mayStart(tables, "delivery", receivers, due.now)}`;
 }
 
 /** Whether the order of its key lets a delivery start. */
@@ -160,7 +160,9 @@ export function mayStart(
   receivers: readonly OrderedReceiver[],
   now: Instant | undefined,
 ): SqlText {
-  return sql`${isNextForKey(tables, delivery, receivers)} and ${hasNoRunningSibling(tables, delivery, clock(now))}`;
+  return escapedSql`${isNextForKey(tables, delivery, receivers)} and ${
+    hasNoRunningSibling(tables, delivery, clock(now))
+  }`;
 }
 
 /** Selects the keys of a receiver's most recently due deliveries, as priority keys. */
@@ -172,7 +174,7 @@ export function recentKeys(
 ): Select<FoundKey> {
   return {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deliveries} delivery force index (queue)
       where ${isOwedTo("delivery", receiverKey)}
@@ -203,7 +205,7 @@ export async function readTurns(
 ): Promise<Set<string>> {
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${turns} force index (primary)
       where receiver_key in (${receiverKeys})
@@ -215,5 +217,5 @@ export async function readTurns(
 
 /** Adds a receiver's row to `ordered_turns`, unless it exists. */
 export function insertTurn(session: MysqlSession, { turns }: MysqlTables, receiverKey: string): Promise<number> {
-  return session.execute(sql`insert ignore into ${turns} values (${receiverKey})`);
+  return session.execute(escapedSql`insert ignore into ${turns} values (${receiverKey})`);
 }

@@ -8,7 +8,7 @@ import type { CleanupQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { clock, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import { scanOf } from "./prune.ts";
 import { isEventMissing } from "./stranded.ts";
 
@@ -18,7 +18,9 @@ export function cleanupQueries(tables: MysqlTables): MysqlQueries<CleanupQueries
     stepsWithWork: (session, search) =>
       select(session, {
         sql: (columns) =>
-          sql`select ${columns} from (${raw(selectStepsWithWork(search.steps, probesOf(tables, search)))}) found`,
+          escapedSql`select ${columns} from (${
+            raw(selectStepsWithWork(search.steps, probesOf(tables, search)))
+          }) found`,
         columns: { step: text("found.step") },
       }),
   };
@@ -30,34 +32,34 @@ function probesOf(tables: MysqlTables, search: CleanupSearch): Probes {
   const probe = (rows: SqlText, isWork: SqlText): Probe => ({ rows: rows.text, isWork: isWork.text });
   const ofRule = (rule: PruneArm): Probe => {
     const { index, ruleApplies } = scanOf(tables, rule, "event", search);
-    return { rows: sql`${events} event force index (${index}) where ${ruleApplies}`.text };
+    return { rows: escapedSql`${events} event force index (${index}) where ${ruleApplies}`.text };
   };
   const byExpiry = (range: SqlText): SqlText =>
-    sql`${events} event force index (retention) where event.has_retention = 1 and ${range}`;
+    escapedSql`${events} event force index (retention) where event.has_retention = 1 and ${range}`;
   const erased = (mark: number): Probe =>
     probe(
-      byExpiry(sql`event.expires_at between ${mark} * 1000000 and ${now} + (${mark} + 2) * 1000000`),
-      sql`event.retention_seconds = ${mark}`,
+      byExpiry(escapedSql`event.expires_at between ${mark} * 1000000 and ${now} + (${mark} + 2) * 1000000`),
+      escapedSql`event.retention_seconds = ${mark}`,
     );
   const stranded = (index: string, range: SqlText): Probe =>
     probe(
-      sql`${deliveries} delivery force index (${raw(index)}) where ${range}`,
+      escapedSql`${deliveries} delivery force index (${raw(index)}) where ${range}`,
       isEventMissing(tables, "delivery.event_id"),
     );
   return {
     succeeded: [ofRule("succeeded")],
     settled: [ofRule("settled")],
     ordinary: [ofRule("ordinary")],
-    own: [probe(byExpiry(sql`event.expires_at < ${now}`), scanOf(tables, "own", "event", search).ruleApplies)],
+    own: [probe(byExpiry(escapedSql`event.expires_at < ${now}`), scanOf(tables, "own", "event", search).ruleApplies)],
     unfinished: [erased(ERASURE_MARKS.unfinished)],
     cascading: [erased(ERASURE_MARKS.cascading)],
     unlisted: [erased(ERASURE_MARKS.unlisted)],
     finished: [erased(ERASURE_MARKS.finished)],
-    pruneStranded: [stranded("event", sql`delivery.event_id < ${search.firstRetainedId}`)],
-    cancelStranded: [stranded("ordered", sql`delivery.order_phase in ('owed', 'blocking')`)],
+    pruneStranded: [stranded("event", escapedSql`delivery.event_id < ${search.firstRetainedId}`)],
+    cancelStranded: [stranded("ordered", escapedSql`delivery.order_phase in ('owed', 'blocking')`)],
     pruneTargets: [
-      probe(sql`${limits} record`, sql`record.expires_at_ms <= ${now} div 1000`),
-      probe(sql`${pauses} pause`, sql`json_contains_path(pause.state, 'one', '$.target')`),
+      probe(escapedSql`${limits} record`, escapedSql`record.expires_at_ms <= ${now} div 1000`),
+      probe(escapedSql`${pauses} pause`, escapedSql`json_contains_path(pause.state, 'one', '$.target')`),
     ],
   };
 }

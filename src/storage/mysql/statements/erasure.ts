@@ -15,7 +15,7 @@ import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import { lockFirst } from "./fragments/index_search.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { deleteIds, idsOf, lockRows, updateRows } from "./fragments/rows.ts";
@@ -41,7 +41,7 @@ function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effe
      */
     async erasedEvents(session, { mark, afterId, limit, now }) {
       const [previous] = await select(session, {
-        sql: (columns) => sql`select ${columns} from ${events} event where event.id = ${afterId}`,
+        sql: (columns) => escapedSql`select ${columns} from ${events} event where event.id = ${afterId}`,
         columns: { recordedAt: instant("event.recorded_at") },
       });
       const markInMicros = BigInt(mark) * 1_000_000n;
@@ -49,7 +49,7 @@ function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effe
       const afterExpiry = (previous?.recordedAt ?? 0n) + markInMicros;
       return await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${events} event force index (retention)
           where event.has_retention = 1
@@ -66,7 +66,7 @@ function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effe
     effectsOfErased: (session, { eventIds }) =>
       select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${events} effect force index (causation)
           where effect.causation_id in (${eventIds}) and not ${isErased("effect")}`,
@@ -78,32 +78,32 @@ function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effe
      * counts as remaining itself, or the erasure would seem complete.
      */
     async countErasure(session, { eventIds, now }) {
-      const isUnfinished = sql`(event.id is not null
+      const isUnfinished = escapedSql`(event.id is not null
         and coalesce(event.retention_seconds, 0) <> ${ERASURE_MARKS.finished})`;
       const isIdle = hasNoLiveLease("delivery", clock(now));
       const [deliveryCounts] = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${deliveries} delivery force index (event)
           left join ${events} event on event.id = delivery.event_id
           where delivery.event_id in (${eventIds})`,
         columns: {
-          deliveries: countIf(sql`${needsErasing("delivery")} or ${isUnfinished}`),
+          deliveries: countIf(escapedSql`${needsErasing("delivery")} or ${isUnfinished}`),
           remaining: countIf(needsErasing("delivery")),
-          cancellable: countIf(sql`delivery.status not in ('succeeded', 'cancelled') and ${isIdle}`),
-          running: countIf(sql`not ${isIdle}`),
+          cancellable: countIf(escapedSql`delivery.status not in ('succeeded', 'cancelled') and ${isIdle}`),
+          running: countIf(escapedSql`not ${isIdle}`),
         },
       });
       const [eventCounts] = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${events} event force index (primary)
           where event.id in (${eventIds})`,
         columns: {
           unfinished: countIf(isUnfinished),
-          remaining: countIf(sql`not ${isErased("event")} and ${hasNoDeliveryToErase(tables, "event")}`),
+          remaining: countIf(escapedSql`not ${isErased("event")} and ${hasNoDeliveryToErase(tables, "event")}`),
         },
       });
       const remaining = deliveryCounts!.remaining + eventCounts!.remaining;
@@ -123,7 +123,7 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
     async eraseEvents(session, { eventIds, mark, now }) {
       await markEvents(session, tables, eventIds, mark);
       // False for an event that has no mark, because it was locked or has only just been committed.
-      const isEventErasedOrDeleted = sql`coalesce(
+      const isEventErasedOrDeleted = escapedSql`coalesce(
         (select ${isErased("event")} from ${events} event where event.id = delivery.event_id), true
       )`;
       return await session.atomically(async (tx) => {
@@ -131,7 +131,7 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
           table: deliveries,
           alias: "delivery",
           index: "event",
-          where: sql`delivery.event_id in (${eventIds})
+          where: escapedSql`delivery.event_id in (${eventIds})
             and ${needsErasing("delivery")}
             and ${hasNoLiveLease("delivery", clock(now))}
             and ${isEventErasedOrDeleted}`,
@@ -143,13 +143,13 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
           table: deliveries,
           alias: "delivery",
           ids: idsOf(locked.filter(({ status }) => status === "succeeded")),
-          set: sql`delivery.last_error = null, ${clearPersonalData("delivery")}`,
+          set: escapedSql`delivery.last_error = null, ${clearPersonalData("delivery")}`,
         });
         await updateRows(tx, {
           table: deliveries,
           alias: "delivery",
           ids: idsOf(locked.filter(({ status }) => status !== "succeeded")),
-          set: sql`${cancelWithReason("delivery", ERASED_REASON, now)}, ${clearPersonalData("delivery")}`,
+          set: escapedSql`${cancelWithReason("delivery", ERASED_REASON, now)}, ${clearPersonalData("delivery")}`,
         });
         return locked.map(({ status }) => ({ isNewlyCancelled: status !== "succeeded" && status !== "cancelled" }));
       });
@@ -162,7 +162,7 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
         for (let start = 0; start < eventIds.length; start += ERASURE_ROWS) {
           const ready = await select(tx, {
             sql: (columns) =>
-              sql`
+              escapedSql`
               select ${columns}
               from ${events} event force index (primary)
               where event.id in (${eventIds.slice(start, start + ERASURE_ROWS)})
@@ -171,7 +171,7 @@ function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishEr
             columns: { id: text("event.id") },
           });
           if (ready.length === 0) continue;
-          await tx.execute(sql`
+          await tx.execute(escapedSql`
             update ${events} event force index (primary)
             set event.key = ${key}, event.actor = ${actor}, event.retention_seconds = ${mark}
             where event.id in (${idsOf(ready)}) and ${hasEarlierMark("event", mark)}`);
@@ -198,7 +198,7 @@ async function markEvents(session: MysqlSession, tables: MysqlTables, eventIds: 
 async function findUnmarked(session: MysqlSession, { events }: MysqlTables, ids: List, mark: number): Promise<List> {
   const unmarked = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${events} event force index (primary)
       where event.id in (${ids}) and ${needsMark("event", mark)}`,
@@ -211,7 +211,7 @@ async function findUnmarked(session: MysqlSession, { events }: MysqlTables, ids:
 async function waitForLocks(session: MysqlSession, { events }: MysqlTables, ids: List): Promise<void> {
   for (const id of ids) {
     await select(session, {
-      sql: (columns) => sql`select ${columns} from ${events} event where event.id = ${id} for share`,
+      sql: (columns) => escapedSql`select ${columns} from ${events} event where event.id = ${id} for share`,
       columns: { found: integer("1") },
     });
   }
@@ -222,7 +222,7 @@ async function markUnlessLocked(tx: MysqlSession, tables: MysqlTables, ids: List
   const locked = await lockEventsAndKeys(tx, tables, ids);
   if (locked.length === 0) return ids;
   await deleteDedupeKeys(tx, tables, locked);
-  await tx.execute(sql`
+  await tx.execute(escapedSql`
     update ${tables.events} event force index (primary)
     set event.name = if(${isErased("event")}, event.name, concat(event.name, ${ERASED_SUFFIX})),
       event.retention_seconds = ${mark}, event.delete_when = null,
@@ -242,14 +242,14 @@ function consumerQueries({ inbox, deadMessages, ranks }: MysqlTables): QueryGrou
      */
     async eraseMessages(session, { messages, now }) {
       if (messages.length === 0) return [];
-      const isOwedOrDead = sql`message.status in ('parked', 'claimed', 'dead')`;
+      const isOwedOrDead = escapedSql`message.status in ('parked', 'claimed', 'dead')`;
       await session.atomically(async (tx) => {
         await updateRows(tx, {
           table: inbox,
           alias: "message",
           ids: await lockMessages(tx, inbox, messages),
           // The status comes last, because later assignments would see its new value.
-          set: sql`message.key = null, message.body = null, message.headers = null,
+          set: escapedSql`message.key = null, message.body = null, message.headers = null,
             message.last_error = null, message.failures = null, message.leased_until = null,
             message.completed_at = if(${isOwedOrDead}, ${clock(now)}, message.completed_at),
             message.status = if(${isOwedOrDead}, 'discarded', message.status)`,
@@ -263,12 +263,12 @@ function consumerQueries({ inbox, deadMessages, ranks }: MysqlTables): QueryGrou
     eraseRanks: (session, { key, consumers }) =>
       session.atomically(async (tx) => {
         for (const consumer of consumers) {
-          const isThisRank = sql`\`key\` = ${key} and consumer = ${consumer}`;
+          const isThisRank = escapedSql`\`key\` = ${key} and consumer = ${consumer}`;
           const locked = await select(tx, {
-            sql: (columns) => sql`select ${columns} from ${ranks} where ${isThisRank} for update skip locked`,
+            sql: (columns) => escapedSql`select ${columns} from ${ranks} where ${isThisRank} for update skip locked`,
             columns: { found: integer("1") },
           });
-          if (locked.length > 0) await tx.execute(sql`delete from ${ranks} where ${isThisRank}`);
+          if (locked.length > 0) await tx.execute(escapedSql`delete from ${ranks} where ${isThisRank}`);
         }
         return [];
       }),
@@ -277,11 +277,11 @@ function consumerQueries({ inbox, deadMessages, ranks }: MysqlTables): QueryGrou
 
 /** Locks the messages' rows in `inbox` or `dead_messages`, and returns their ids. Skips locked rows. */
 async function lockMessages(tx: MysqlSession, table: SqlText, messages: readonly MessageReference[]): Promise<List> {
-  const keys = messages.map(([consumer, messageId]) => sql`(${messageId}, ${consumer})`);
+  const keys = messages.map(([consumer, messageId]) => escapedSql`(${messageId}, ${consumer})`);
   const columns = { id: text("message.id") };
   const found = await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${table} message force index (message)
       where (message.message_id, message.consumer) in (${keys})`,
@@ -296,7 +296,7 @@ async function lockMessages(tx: MysqlSession, table: SqlText, messages: readonly
  */
 export function cancelWithReason(alias: string, reason: string, now: Now): SqlText {
   const delivery = raw(alias);
-  return sql`${delivery}.claimed_by = if(${delivery}.completed_at is null, null, ${delivery}.claimed_by),
+  return escapedSql`${delivery}.claimed_by = if(${delivery}.completed_at is null, null, ${delivery}.claimed_by),
     ${delivery}.leased_until = null,
     ${delivery}.completed_at = coalesce(${delivery}.completed_at, ${clock(now)}),
     ${delivery}.status = 'cancelled',
@@ -306,23 +306,23 @@ export function cancelWithReason(alias: string, reason: string, now: Now): SqlTe
 /** Whether an event's erasure has begun. The retention alone does not tell, because a prune also makes it negative. */
 function isErased(alias: string): SqlText {
   const event = raw(alias);
-  return sql`(coalesce(${event}.retention_seconds, 0) < 0 and ${event}.name like ${`%${ERASED_SUFFIX}`})`;
+  return escapedSql`(coalesce(${event}.retention_seconds, 0) < 0 and ${event}.name like ${`%${ERASED_SUFFIX}`})`;
 }
 
 /** Whether an event has a mark that precedes this one. */
 function hasEarlierMark(alias: string, mark: number): SqlText {
-  return sql`${raw(alias)}.retention_seconds between ${ERASURE_MARKS.unfinished} and ${mark - 1}`;
+  return escapedSql`${raw(alias)}.retention_seconds between ${ERASURE_MARKS.unfinished} and ${mark - 1}`;
 }
 
 /** Whether an event has yet to reach this mark. */
 function needsMark(alias: string, mark: number): SqlText {
-  return sql`(not ${isErased(alias)} or ${hasEarlierMark(alias, mark)})`;
+  return escapedSql`(not ${isErased(alias)} or ${hasEarlierMark(alias, mark)})`;
 }
 
 /** Whether a delivery is not yet as an erasure leaves it: cleared, and cancelled unless it has succeeded. */
 function needsErasing(alias: string): SqlText {
   const delivery = raw(alias);
-  return sql`(${delivery}.failures is not null
+  return escapedSql`(${delivery}.failures is not null
     or ${delivery}.order_key is not null
     or ${delivery}.target not in ('', ${ERASED_TEXT})
     or if(${delivery}.status = 'succeeded',
@@ -331,7 +331,7 @@ function needsErasing(alias: string): SqlText {
 }
 
 function hasNoDeliveryToErase({ deliveries }: MysqlTables, eventAlias: string): SqlText {
-  return sql`(
+  return escapedSql`(
     select 1
     from ${deliveries} remaining force index (event)
     where remaining.event_id = ${raw(eventAlias)}.id and ${needsErasing("remaining")}
@@ -345,7 +345,7 @@ function hasNoDeliveryToErase({ deliveries }: MysqlTables, eventAlias: string): 
  */
 function clearPersonalData(alias: string): SqlText {
   const delivery = raw(alias);
-  return sql`${delivery}.failures = null,
+  return escapedSql`${delivery}.failures = null,
     ${delivery}.order_key = null,
     ${delivery}.target_digest = if(${delivery}.target = '', '', lpad(${delivery}.id, 64, '0')),
     ${delivery}.target = if(${delivery}.target = '', '', ${ERASED_TEXT})`;

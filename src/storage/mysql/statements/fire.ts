@@ -6,7 +6,7 @@ import type { MysqlTables } from "../identifiers.ts";
 import { deleteKeys } from "../key_locks.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { micros, raw, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
+import { escapedSql, micros, raw, type SqlText, type SqlValue, valuesTable } from "../escaped_sql.ts";
 import type { MysqlTransaction } from "../transaction.ts";
 import { dedupeDigestOf } from "./fragments/events.ts";
 
@@ -17,9 +17,9 @@ export function insertEvents(
   rows: readonly SqlText[],
 ): SqlText {
   const newEvents = tx.isJoined
-    ? sql`select * from (values ${rows}) new_event where ${tx.isCurrent}`
-    : sql`values ${rows}`;
-  return sql`
+    ? escapedSql`select * from (values ${rows}) new_event where ${tx.isCurrent}`
+    : escapedSql`values ${rows}`;
+  return escapedSql`
     insert into ${events} (
       id, name, version, \`key\`, topic, payload, occurred_at, recorded_at, actor, actor_label, scope,
       correlation_id, causation_id, trace, dedupe_key, suppressed_reason, retention_seconds, delete_when
@@ -49,7 +49,7 @@ export function eventRow(event: NewEvent, recordedAt: SqlText): SqlText {
     event.retentionSeconds,
     event.deleteWhen,
   ];
-  return sql`row(${values})`;
+  return escapedSql`row(${values})`;
 }
 
 /**
@@ -62,7 +62,7 @@ export function insertDeliveries({ events, deliveries }: MysqlTables, rows: read
   const dueAt = raw(
     "coalesce(cast(new_delivery.due_at as signed), event.recorded_at + cast(new_delivery.due_in_micros as signed))",
   );
-  return sql`
+  return escapedSql`
     insert into ${deliveries} (
       event_id, receiver_key, target, target_digest, max_attempts, order_key, due_at, available_at, owed_since
     )
@@ -81,7 +81,16 @@ export function deliveryRow(
   { eventId, receiverKey, target, maxAttempts, orderKey, dueAt, dueInMs }: NewDelivery,
 ): SqlText {
   const dueInMicros = dueInMs === null ? null : micros(dueInMs);
-  return sql`row(${[eventId, receiverKey, target, targetDigest(target), maxAttempts, orderKey, dueAt, dueInMicros]})`;
+  return escapedSql`row(${[
+    eventId,
+    receiverKey,
+    target,
+    targetDigest(target),
+    maxAttempts,
+    orderKey,
+    dueAt,
+    dueInMicros,
+  ]})`;
 }
 
 /**
@@ -95,14 +104,14 @@ export async function retract(
   if (eventIds.length === 0) return;
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${events} event
       left join ${deliveries} delivery on delivery.event_id = event.id
       where event.id in (${eventIds})`,
     columns: {
       eventId: text("event.id"),
-      dedupeDigest: nullable(text(sql`hex(${dedupeDigestOf("event")})`)),
+      dedupeDigest: nullable(text(escapedSql`hex(${dedupeDigestOf("event")})`)),
       deliveryId: nullable(text("delivery.id")),
     },
   });
@@ -119,7 +128,7 @@ export async function retract(
 /** Unlike `deleteRows`, this has no batches between which the application could commit. */
 async function deleteInOneStatement(session: MysqlSession, table: SqlText, ids: readonly SqlValue[]): Promise<void> {
   if (ids.length === 0) return;
-  await session.execute(sql`
+  await session.execute(escapedSql`
     delete existing
     from ${valuesTable("listed (id)", ids.map((id) => [id]))}
     straight_join ${table} existing force index (primary) on existing.id = listed.id`);

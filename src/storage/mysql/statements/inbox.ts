@@ -14,7 +14,7 @@ import { DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, DATABASE_CLOCK, micros, raw, sql, type SqlText, type SqlValue, when } from "../sql.ts";
+import { clock, DATABASE_CLOCK, escapedSql, micros, raw, type SqlText, type SqlValue, when } from "../escaped_sql.ts";
 import { withFailure } from "./fragments/failures.ts";
 import { updateRows } from "./fragments/rows.ts";
 
@@ -34,15 +34,15 @@ export function inboxQueries(tables: MysqlTables): MysqlQueries<ConsumingQueries
 /** Whether one of these claims still holds a message. */
 export function isHeldByAnyClaim(alias: string, fences: readonly Fence[]): SqlText {
   const message = raw(alias);
-  const claims = fences.map(({ id, claimedBy, claimedAt }) => sql`(${BigInt(id)}, ${claimedBy}, ${claimedAt})`);
-  return sql`(${message}.id, ${message}.claimed_by, ${message}.claimed_at) in (${claims})
+  const claims = fences.map(({ id, claimedBy, claimedAt }) => escapedSql`(${BigInt(id)}, ${claimedBy}, ${claimedAt})`);
+  return escapedSql`(${message}.id, ${message}.claimed_by, ${message}.claimed_at) in (${claims})
     and ${message}.completed_at is null and ${message}.leased_until is not null`;
 }
 
 /** Whether a message awaits a retry by this consumer. */
 export function isParkedBy(alias: string, consumer: string): SqlText {
   const message = raw(alias);
-  return sql`${message}.phase = 'owed' and ${message}.consumer = ${consumer} and ${message}.status = 'parked'`;
+  return escapedSql`${message}.phase = 'owed' and ${message}.consumer = ${consumer} and ${message}.status = 'parked'`;
 }
 
 /**
@@ -62,7 +62,7 @@ export async function insertMessage(
 ): Promise<boolean> {
   const copies = await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${inbox} message force index (message)
       where message.message_id = ${messageId} and message.consumer = ${consumer}
@@ -71,7 +71,7 @@ export async function insertMessage(
   });
   if (copies.length > 0) return false;
   try {
-    await tx.execute(sql`
+    await tx.execute(escapedSql`
       insert into ${inbox} (consumer, message_id, topic, version, \`key\`, ${Object.keys(values).map(raw)})
       values (${consumer}, ${messageId}, ${topic}, ${version}, ${key}, ${Object.values(values)})`);
     return true;
@@ -97,12 +97,12 @@ function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMe
         available_at: at,
         claimed_by: worker,
         claimed_at: at,
-        leased_until: sql`${at} + ${micros(leaseMs)}`,
+        leased_until: escapedSql`${at} + ${micros(leaseMs)}`,
       });
       if (!isNew) return [];
       return await select(tx, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${inbox} message force index (message)
           where message.message_id = ${message.messageId} and message.consumer = ${message.consumer}`,
@@ -143,7 +143,7 @@ function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMe
         });
         if (!isNew) return [];
         const { body, headers } = await storableContent(tx, message);
-        await tx.execute(sql`
+        await tx.execute(escapedSql`
           insert into ${deadMessages} (
             consumer, message_id, topic, version, \`key\`,
             reason, error, attempts, received_at, died_at, body, headers
@@ -167,7 +167,7 @@ function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | 
       async function lockRank(): Promise<bigint | undefined> {
         const [highest] = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${ranks} highest
             where highest.key = ${key} and highest.consumer = ${consumer}
@@ -179,7 +179,7 @@ function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | 
 
       const stored = await lockRank();
       if (stored !== undefined && stored > rank) return [];
-      await tx.execute(sql`
+      await tx.execute(escapedSql`
         insert into ${ranks} (consumer, \`key\`, \`rank\`, message_id, updated_at)
         values (${consumer}, ${key}, ${rank}, ${messageId}, ${clock(now)})
         on duplicate key update
@@ -193,7 +193,7 @@ function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | 
 
     /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
     async outrankMessage(tx, { consumer, messageId, now }) {
-      await tx.execute(sql`
+      await tx.execute(escapedSql`
         update ${inbox} force index (message)
         set status = 'stale', completed_at = ${clock(now)}, leased_until = null, body = null, headers = null
         where message_id = ${messageId} and consumer = ${consumer}`);
@@ -212,7 +212,7 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
       session.atomically(async (tx) => {
         const [held] = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${inbox} message force index (primary)
             where message.id = ${BigInt(fence.id)} and ${isHeldByAnyClaim("message", [fence])}
@@ -222,7 +222,7 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
         if (held === undefined) return [];
         const { failures, settledAt } = held;
         if (status === "dead") {
-          await tx.execute(sql`
+          await tx.execute(escapedSql`
             insert into ${deadMessages} (
               consumer, message_id, topic, version, \`key\`,
               reason, error, attempts, received_at, died_at, body, headers
@@ -233,13 +233,13 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
             where message.id = ${BigInt(fence.id)}`);
         }
         const retryOrEnd = status === "parked"
-          ? sql`message.available_at = ${dueTimeOf({ retryInMs, retryAt }, settledAt)}`
-          : sql`message.completed_at = ${settledAt}, message.body = null, message.headers = null`;
+          ? escapedSql`message.available_at = ${dueTimeOf({ retryInMs, retryAt }, settledAt)}`
+          : escapedSql`message.completed_at = ${settledAt}, message.body = null, message.headers = null`;
         await updateRows(tx, {
           table: inbox,
           alias: "message",
           ids: [fence.id],
-          set: sql`message.status = ${status},
+          set: escapedSql`message.status = ${status},
             message.attempts = message.attempts + ${attemptsUsed},
             message.leased_until = null,
             message.last_error = coalesce(${error}, message.last_error),
@@ -257,7 +257,7 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
     async nextMessage(session, { consumer, now }) {
       const [firstUnleased] = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${inbox} message force index (queue)
           where ${isParkedBy("message", consumer)} and message.leased_until is null
@@ -267,11 +267,11 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
       });
       const [leased] = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${inbox} message force index (queue)
           where ${isParkedBy("message", consumer)}
-            and ${when(firstUnleased, ({ claimableAt }) => sql`message.queue_at < ${claimableAt}`)}`,
+            and ${when(firstUnleased, ({ claimableAt }) => escapedSql`message.queue_at < ${claimableAt}`)}`,
         columns: {
           claimableAt: nullable(
             instant("min(greatest(message.queue_at, coalesce(message.leased_until, message.queue_at)))"),
@@ -292,7 +292,7 @@ function retryQueries({ inbox, deadMessages }: MysqlTables): QueryGroup<"settleM
  * @throws {RangeError} if they do not fit in a statement. The server would close the connection, as in an outage.
  */
 async function storableContent(tx: MysqlSession, message: KeptMessage): Promise<{ body: SqlText; headers: SqlText }> {
-  const content = { body: sql`${message.body}`, headers: sql`${JSON.stringify(message.headers)}` };
+  const content = { body: escapedSql`${message.body}`, headers: escapedSql`${JSON.stringify(message.headers)}` };
   const bytes = content.body.text.length + content.headers.text.length;
   if (bytes <= SMALL_CONTENT_BYTES) return content;
   const allowed = await selectValue(tx, integer("@@max_allowed_packet"));
@@ -304,7 +304,7 @@ async function storableContent(tx: MysqlSession, message: KeptMessage): Promise<
 }
 
 async function selectValue<T>(session: MysqlSession, value: Column<T>): Promise<T> {
-  const [row] = await select(session, { sql: (columns) => sql`select ${columns}`, columns: { value } });
+  const [row] = await select(session, { sql: (columns) => escapedSql`select ${columns}`, columns: { value } });
   return row!.value;
 }
 

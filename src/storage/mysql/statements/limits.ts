@@ -13,7 +13,7 @@ import type { LimitQueries, LimitWrite, SlotHolder, Starts } from "../../sql/bac
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, DATABASE_CLOCK, sql, type SqlText, type SqlValue, valuesTable } from "../sql.ts";
+import { clock, DATABASE_CLOCK, escapedSql, type SqlText, type SqlValue, valuesTable } from "../escaped_sql.ts";
 import { listedDeliveries, textList } from "./fragments/lists.ts";
 import { deleteRows } from "./fragments/rows.ts";
 
@@ -38,7 +38,7 @@ export function limitQueries(tables: MysqlTables): MysqlQueries<LimitQueries> {
     async readLimits(session, { receiverKeys, now }) {
       const records = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${textList("requested", receiverKeys)}
           left join ${tables.limits} record force index (primary) on record.receiver_key = requested.item`,
@@ -87,12 +87,12 @@ export async function holdersAmong(
   if (ids.length === 0) return new Map();
   const holders = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedDeliveries(tables, "delivery", ids)}
       where delivery.completed_at is null
         and delivery.leased_until is not null`,
-    columns: { id: text("delivery.id"), isLapsed: flag(sql`delivery.leased_until <= ${clock(now)}`) },
+    columns: { id: text("delivery.id"), isLapsed: flag(escapedSql`delivery.leased_until <= ${clock(now)}`) },
   });
   return new Map(holders.map((holder) => [holder.id, holder]));
 }
@@ -108,10 +108,10 @@ export async function versionsOf(
   mode: "read" | "lock",
 ): Promise<Map<string, number>> {
   if (records.length === 0) return new Map();
-  const lockClause = mode === "lock" ? sql`for update of record skip locked` : sql``;
+  const lockClause = mode === "lock" ? escapedSql`for update of record skip locked` : escapedSql``;
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${textList("listed", records.map(({ receiverKey }) => receiverKey))}
       straight_join ${limits} record force index (primary) on record.receiver_key = listed.item
@@ -150,7 +150,7 @@ async function updateRecords(tx: MysqlSession, { limits }: MysqlTables, writes: 
     JSON.stringify(write.starts),
     write.expiresAtMs,
   ]);
-  await tx.execute(sql`
+  await tx.execute(escapedSql`
     update ${valuesTable("proposed (receiver_key, holders, starts, expires_at_ms)", rows)}
     straight_join ${limits} record force index (primary) on record.receiver_key = proposed.receiver_key
     set record.version = record.version + 1,
@@ -175,15 +175,15 @@ async function createRecords(
   if (writes.length === 0) return [];
   const slot = randomBytes(16);
   const announcements = writes.map((write) => ({ digest: lockDigestOf(write), slot }));
-  await tx.execute(sql`
+  await tx.execute(escapedSql`
     insert into ${tables.locks} (digest, slot, used_at)
-    values ${announcements.map(({ digest }) => sql`(${digest}, ${slot}, ${DATABASE_CLOCK})`)}`);
+    values ${announcements.map(({ digest }) => escapedSql`(${digest}, ${slot}, ${DATABASE_CLOCK})`)}`);
 
   const uncontested = await withoutRival(tx, tables, writes);
   // Another writer may have committed a record since the caller looked.
   const created = await withoutRecord(tx, tables, uncontested);
   if (created.length > 0) {
-    await tx.execute(sql`
+    await tx.execute(escapedSql`
       insert into ${tables.limits} (receiver_key, version, holders, starts, expires_at_ms)
       values ${created.map(newRecord)}`);
   }
@@ -192,7 +192,9 @@ async function createRecords(
 }
 
 function newRecord({ receiverKey, firstVersion, holders, starts, expiresAtMs }: RecordWrite): SqlText {
-  return sql`(${receiverKey}, ${firstVersion}, ${JSON.stringify(holders)}, ${JSON.stringify(starts)}, ${expiresAtMs})`;
+  return escapedSql`(${receiverKey}, ${firstVersion}, ${JSON.stringify(holders)}, ${
+    JSON.stringify(starts)
+  }, ${expiresAtMs})`;
 }
 
 /** The writes that no other transaction has announced. Tests them all at once, and one by one only if that fails. */
@@ -203,7 +205,7 @@ async function withoutRival(
 ): Promise<readonly RecordWrite[]> {
   // A plain read cannot see an uncommitted row, but an attempt to lock it fails.
   async function canLockAnnouncements(tested: readonly RecordWrite[]): Promise<boolean> {
-    const probe = sql`
+    const probe = escapedSql`
       select cast(count(*) as binary)
       from ${valuesTable("listed (digest)", tested.map((write) => [lockDigestOf(write)]))}
       straight_join ${locks} announcement force index (primary) on announcement.digest = listed.digest

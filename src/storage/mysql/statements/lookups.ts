@@ -4,7 +4,7 @@ import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { sql, when } from "../sql.ts";
+import { escapedSql, when } from "../escaped_sql.ts";
 import { listedDeliveries, listedEvents } from "./fragments/lists.ts";
 import { idsOf } from "./fragments/rows.ts";
 import { selectInFiringOrder } from "./queries.ts";
@@ -17,7 +17,7 @@ export function lookupQueries(
     /** The events that an event caused, in firing order. The server sorts only ids, so that it copies no payloads. */
     causedBy: (session, { eventId, limit }) =>
       selectInFiringOrder(session, "event", (columns) =>
-        sql`
+        escapedSql`
           select ${columns}
           from (
             select caused.id
@@ -32,10 +32,10 @@ export function lookupQueries(
     latestEvents: (session, { name, limit }) =>
       select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${tables.events} event force index (primary)
-          where ${when(name, (name) => sql`event.name = ${name}`)}
+          where ${when(name, (name) => escapedSql`event.name = ${name}`)}
           order by event.id desc
           limit ${limit}`,
         columns: eventColumns("event"),
@@ -44,7 +44,7 @@ export function lookupQueries(
     /** The ids that match no event. */
     async unknownEvents(session, { ids }) {
       const found = await select(session, {
-        sql: (columns) => sql`select ${columns} from ${listedEvents(tables, "event", ids)}`,
+        sql: (columns) => escapedSql`select ${columns} from ${listedEvents(tables, "event", ids)}`,
         columns: { id: text("event.id") },
       });
       const knownIds = new Set(idsOf(found));
@@ -54,7 +54,7 @@ export function lookupQueries(
     /** The ids that match no delivery. */
     async unknownDeliveries(session, { ids }) {
       const found = await select(session, {
-        sql: (columns) => sql`select ${columns} from ${listedDeliveries(tables, "delivery", ids)}`,
+        sql: (columns) => escapedSql`select ${columns} from ${listedDeliveries(tables, "delivery", ids)}`,
         columns: { id: text("delivery.id") },
       });
       const knownIds = new Set(idsOf(found).map(BigInt));

@@ -6,7 +6,7 @@ import type { List, Now } from "../../sql/backend_queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, integers, micros, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, integers, micros, raw, type SqlText } from "../escaped_sql.ts";
 import { findIds, lockFirst } from "./fragments/index_search.ts";
 import { deleteIds, idsOf, updateRows } from "./fragments/rows.ts";
 
@@ -31,7 +31,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
       session.atomically(async (tx) => {
         const locked = await lockDeadMessages(tx, tables, ids);
         const replayed = locked.filter(({ inboxStatus }) => inboxStatus === "dead" || inboxStatus === null);
-        await tx.execute(sql`
+        await tx.execute(escapedSql`
           update ${deadMessages} dead force index (primary)
           straight_join ${inbox} message force index (message)
             on message.message_id = dead.message_id and message.consumer = dead.consumer
@@ -49,7 +49,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
     discardMessages: (session, { ids, now }) =>
       session.atomically(async (tx) => {
         const discarded = await lockDeadMessages(tx, tables, ids);
-        await tx.execute(sql`
+        await tx.execute(escapedSql`
           update ${deadMessages} dead force index (primary)
           straight_join ${inbox} message force index (message)
             on message.message_id = dead.message_id and message.consumer = dead.consumer
@@ -67,7 +67,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
       session.atomically(async (tx) => {
         const gaps = await select(tx, {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${inbox} message force index (primary)
             where message.id in (${integers(ids)}) and ${isGap("message", now)}
@@ -78,7 +78,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
           table: inbox,
           alias: "message",
           ids: idsOf(gaps),
-          set: sql`message.status = 'parked', message.available_at = ${clock(now)},
+          set: escapedSql`message.status = 'parked', message.available_at = ${clock(now)},
             message.claimed_by = null, message.leased_until = null`,
         });
         return gaps;
@@ -94,7 +94,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
         table: inbox,
         alias: "message",
         index: "queue",
-        where: sql`message.phase = 'finished'
+        where: escapedSql`message.phase = 'finished'
           and message.consumer = ${consumer}
           and message.queue_at < ${clock(now)} - ${micros(windowMs)}`,
         orderBy: "message.queue_at, message.id",
@@ -111,9 +111,9 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
     /** Records what a consumer reads. `atomically` retries it if it deadlocks with another process of the consumer. */
     async announceConsumer(session, { consumer, reads, now }) {
       if (reads.length === 0) return [];
-      const rows = reads.map(({ topic, version }) => sql`(${consumer}, ${topic}, ${version}, ${clock(now)})`);
+      const rows = reads.map(({ topic, version }) => escapedSql`(${consumer}, ${topic}, ${version}, ${clock(now)})`);
       await session.atomically((tx) =>
-        tx.execute(sql`
+        tx.execute(escapedSql`
           insert into ${consumersSeen} (consumer, topic, version, last_seen)
           values ${rows}
           on duplicate key update last_seen = ${clock(now)}`)
@@ -127,7 +127,7 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
 function lockDeadMessages(tx: MysqlSession, { inbox, deadMessages }: MysqlTables, ids: List): Promise<DeadMessage[]> {
   return select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deadMessages} dead force index (primary)
       left join ${inbox} message force index (message)
@@ -152,7 +152,7 @@ async function restoreInboxRows(
 ): Promise<void> {
   const copiesByMessage = Map.groupBy(messages, ({ consumer, messageId }) => JSON.stringify([consumer, messageId]));
   for (const [firstCopy] of copiesByMessage.values()) {
-    await tx.execute(sql`
+    await tx.execute(escapedSql`
       insert into ${inbox} (
         consumer, message_id, topic, version, \`key\`, body, headers,
         received_at, available_at, max_attempts, status
@@ -167,7 +167,7 @@ async function restoreInboxRows(
 /** Whether a message's work outside the database began, and its lease expired without an outcome. */
 function isGap(alias: string, now: Now): SqlText {
   const message = raw(alias);
-  return sql`${message}.phase = 'owed'
+  return escapedSql`${message}.phase = 'owed'
     and ${message}.status = 'claimed'
     and coalesce(${message}.leased_until, 0) <= ${clock(now)}`;
 }

@@ -8,7 +8,7 @@ import { candidatesOf, distinctKeys, priorityKeyColumns, scanKeys } from "./clai
 import { isAtOrAfter, oldestOfEachQueue, type QueueCursor, withoutIdle } from "./claim.ts";
 import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, integers, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, integers, raw, type SqlText } from "../escaped_sql.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { hasNoRunningSibling, isUnblocked } from "./fragments/order_keys.ts";
 import { isDue, isOwedTo } from "./fragments/queues.ts";
@@ -40,7 +40,7 @@ export async function firstDue(
 ): Promise<Map<string, Position>> {
   const rows = await oldestOfEachQueue(session, tables, {
     cursors: await withoutIdle(session, tables, receivers.map((key) => ({ key })), clock(now)),
-    where: sql`${isDue("delivery", { now })} and ${hasNoLiveLease("delivery", clock(now))}`,
+    where: escapedSql`${isDue("delivery", { now })} and ${hasNoLiveLease("delivery", clock(now))}`,
     limit: 1,
   });
   return new Map(rows.map(({ receiverKey, availableAt, id }) => [receiverKey, { availableAt, id }]));
@@ -59,7 +59,7 @@ export async function nextDue(
   const { deliveries } = tables;
   const selects = (await withoutIdle(session, tables, cursors)).flatMap(({ key, from }): Select<Wait>[] => {
     const firstUnleased = (columns: SqlText): SqlText =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deliveries} unleased force index (queue)
       where ${isOwedTo("unleased", key)}
@@ -68,7 +68,7 @@ export async function nextDue(
       order by unleased.queue_at, unleased.id
       limit 1`;
     const leasedAhead = (columns: SqlText): SqlText =>
-      sql`
+      escapedSql`
       select ${columns}
       from (
         select delivery.id, delivery.queue_at, delivery.leased_until
@@ -100,7 +100,7 @@ export async function nextDueInOrder(
   const receivers = await withoutIdle(session, tables, allReceivers);
   const upcomingKeys = receivers.map(({ key }, scan) => ({
     sql: (columns: SqlText): SqlText =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${tables.deliveries} delivery force index (queue)
       where ${isOwedTo("delivery", key)}
@@ -115,7 +115,7 @@ export async function nextDueInOrder(
   if (keys.length === 0) return null;
   const waits = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${candidatesOf(tables, "delivery", keys)}
       where ${isUnblocked(tables, "delivery", receivers)}
@@ -130,7 +130,7 @@ function waitColumns(delivery: string, now: Instant | undefined): ColumnsOf<Wait
   return {
     id: text(`${delivery}.id`),
     isLeased: flag(`${delivery}.leased_until is not null`),
-    waitMicros: integer(sql`${claimableAt} - ${clock(now)}`),
+    waitMicros: integer(escapedSql`${claimableAt} - ${clock(now)}`),
   };
 }
 
@@ -150,7 +150,7 @@ async function shortestWait(
   const shortestMicros = other.reduce((shortest, { waitMicros }) => Math.min(shortest, waitMicros), Infinity);
   if (shortestMicros <= 0) return 0;
   if (expired.length > 0) {
-    const unlocked = await session.query(sql`
+    const unlocked = await session.query(escapedSql`
       select 1
       from ${deliveries} delivery force index (primary)
       where delivery.id in (${integers(idsOf(expired))})

@@ -6,7 +6,7 @@ import type { Now } from "../../sql/backend_queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, type SqlText } from "../escaped_sql.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { listedDeliveries } from "./fragments/lists.ts";
 import { batchesOf, idsOf, lockRows, updateRows } from "./fragments/rows.ts";
@@ -21,7 +21,7 @@ export function retry(
   const deliveries = { table: tables.deliveries, alias: "delivery" };
   const seenTimes = new Map(seen.filter(({ id }) => isDeliveryId(id)).map((row) => [BigInt(row.id), row.availableAt]));
   // A row that is not due has a live lease if it was claimed early or waits in a task queue.
-  const isWaiting = sql`delivery.phase = 'owed'
+  const isWaiting = escapedSql`delivery.phase = 'owed'
     and delivery.queue_at > ${clock(now)}
     and ${hasNoLiveLease("delivery", clock(now))}`;
 
@@ -38,7 +38,7 @@ export function retry(
       await updateRows(tx, {
         ...deliveries,
         ids: idsOf(unchanged),
-        set: sql`delivery.available_at = ${clock(now)}, delivery.due_at = least(delivery.due_at, ${clock(now)})`,
+        set: escapedSql`delivery.available_at = ${clock(now)}, delivery.due_at = least(delivery.due_at, ${clock(now)})`,
       });
       retried += unchanged.length;
     }
@@ -68,14 +68,14 @@ export function cancel(
 ): Promise<string[]> {
   const deliveries = { table: tables.deliveries, alias: "delivery" };
   const columns = { id: text("delivery.id") };
-  const isCancellable = sql`delivery.completed_at is null and ${hasNoLiveLease("delivery", clock(now))}`;
+  const isCancellable = escapedSql`delivery.completed_at is null and ${hasNoLiveLease("delivery", clock(now))}`;
 
   return session.atomically(async (tx) => {
     // Reads without locks first. At REPEATABLE READ, the caller's transaction would otherwise keep a lock on each row
     // that does not match, or on the gap in its place.
     const found = await select(tx, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${listedDeliveries(tables, "delivery", deliveryIds)}
         where ${isCancellable}`,
@@ -87,9 +87,11 @@ export function cancel(
       await updateRows(tx, {
         ...deliveries,
         ids: lockedIds,
-        set: sql`delivery.status = 'cancelled', delivery.completed_at = ${clock(now)}, delivery.last_error = ${reason},
+        set: escapedSql`delivery.status = 'cancelled', delivery.completed_at = ${
+          clock(now)
+        }, delivery.last_error = ${reason},
           delivery.claimed_by = null, delivery.leased_until = null`,
-        where: caller?.isCurrent ?? sql`true`,
+        where: caller?.isCurrent ?? escapedSql`true`,
       });
       cancelledIds.push(...lockedIds);
     }
@@ -104,7 +106,7 @@ export function dismiss(
   { deliveryIds, note, now }: { readonly deliveryIds: readonly string[]; readonly note: string; readonly now: Now },
 ): Promise<number> {
   const deliveries = { table: tables.deliveries, alias: "delivery" };
-  const isDeadOrOrphaned = sql`delivery.status in ('dead', 'orphaned')`;
+  const isDeadOrOrphaned = escapedSql`delivery.status in ('dead', 'orphaned')`;
 
   return session.atomically(async (tx) => {
     let dismissed = 0;
@@ -118,7 +120,7 @@ export function dismiss(
       await updateRows(tx, {
         ...deliveries,
         ids: idsOf(locked),
-        set: sql`delivery.status = 'cancelled', delivery.passed_at = ${clock(now)}, delivery.completed_at = ${
+        set: escapedSql`delivery.status = 'cancelled', delivery.passed_at = ${clock(now)}, delivery.completed_at = ${
           clock(now)
         },
           delivery.last_error = concat_ws(${"\n"}, delivery.last_error, ${note})`,

@@ -9,7 +9,7 @@ import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, joinSql, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { clock, escapedSql, joinSql, micros, raw, type SqlText, when } from "../escaped_sql.ts";
 import { isIntact } from "./fragments/events.ts";
 import { deliveriesOfEvents, listedEvents } from "./fragments/lists.ts";
 import { deleteIds, deleteRows, idsOf } from "./fragments/rows.ts";
@@ -28,11 +28,11 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
       const { index, ruleApplies, sortTime } = scanOf(tables, rule, "event", settings);
       const isAfterCursor = when(after || null, (cursor) => {
         const [time, id] = cursor.split(" ");
-        return sql`(${sortTime} = ${BigInt(time!)} and event.id > ${id} or ${sortTime} > ${BigInt(time!)})`;
+        return escapedSql`(${sortTime} = ${BigInt(time!)} and event.id > ${id} or ${sortTime} > ${BigInt(time!)})`;
       });
       const scanned = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${tables.events} event force index (${index})
           where ${ruleApplies} and ${isAfterCursor}
@@ -43,7 +43,7 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
           name: text("event.name"),
           time: instant(sortTime),
           deliveries: nullable(integer(
-            sql`if(${isPrunable(tables, rule, "event", settings)}, ${deliveryCount(tables, "event")}, null)`,
+            escapedSql`if(${isPrunable(tables, rule, "event", settings)}, ${deliveryCount(tables, "event")}, null)`,
           )),
         },
       });
@@ -54,7 +54,7 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
     countPrunable(session, { maxEvents, ...settings }) {
       const eventsOfEachRule = RULES.map((rule) => {
         const { index, ruleApplies } = scanOf(tables, rule, "event", settings);
-        return sql`(
+        return escapedSql`(
           select event.id
           from ${tables.events} event force index (${index})
           where ${ruleApplies} and ${isPrunable(tables, rule, "event", settings)}
@@ -63,12 +63,12 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
       });
       return select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (${joinSql(eventsOfEachRule, "union")} ${limitClause(maxEvents)}) prunable`,
         columns: {
           events: integer("count(*)"),
-          deliveries: integer(sql`coalesce(sum(${deliveryCount(tables, "prunable")}), 0)`),
+          deliveries: integer(escapedSql`coalesce(sum(${deliveryCount(tables, "prunable")}), 0)`),
         },
       });
     },
@@ -88,7 +88,7 @@ export function deleteChosen(
     // A replay or requeue locks its event until it commits, so this read sees every delivery that it made owed.
     const events = await select(tx, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${listedEvents(tables, "event", lockedIds)}
         where ${isPrunable(tables, rule, "event", settings)}`,
@@ -98,7 +98,7 @@ export function deleteChosen(
 
     const deliveries = await select(tx, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${deliveriesOfEvents(tables, "delivery", idsOf(events))}
         ${limitClause(part)}`,
@@ -113,7 +113,7 @@ export function deleteChosen(
       await deleteDedupeKeys(tx, tables, idsOf(events));
       await deleteRows(tx, tables.events, events);
     } else {
-      await tx.execute(sql`
+      await tx.execute(escapedSql`
         update ${tables.events}
         set retention_seconds = ${PARTLY_PRUNED_SECONDS}, delete_when = null
         where id = ${events[0]!.id}`);
@@ -143,15 +143,15 @@ export function scanOf(
   if (rule === "succeeded" || rule === "settled") {
     return {
       index: raw("policy"),
-      ruleApplies: sql`${event}.delete_when = ${rule}`,
-      sortTime: sql`${event}.recorded_at`,
+      ruleApplies: escapedSql`${event}.delete_when = ${rule}`,
+      sortTime: escapedSql`${event}.recorded_at`,
     };
   }
-  const cutoff = sql`${clock(now)} - ${micros(retentionMs)}`;
-  const isPastDefaultRetention = sql`${event}.has_retention = 0 and ${event}.expires_at < ${cutoff}`;
+  const cutoff = escapedSql`${clock(now)} - ${micros(retentionMs)}`;
+  const isPastDefaultRetention = escapedSql`${event}.has_retention = 0 and ${event}.expires_at < ${cutoff}`;
   // An erased event's retention is only a mark of the erasure's progress, so the default retention applies. While the
   // erasure is unfinished, an event that caused others is kept, because the erasure can find those only through it.
-  const isPastOwnRetention = sql`${event}.has_retention = 1
+  const isPastOwnRetention = escapedSql`${event}.has_retention = 1
     and ${event}.expires_at < ${clock(now)}
     and (
       ${event}.retention_seconds not in (${Object.values(ERASURE_MARKS)})
@@ -165,7 +165,7 @@ export function scanOf(
   return {
     index: raw("retention"),
     ruleApplies: rule === "own" ? isPastOwnRetention : isPastDefaultRetention,
-    sortTime: sql`${event}.expires_at`,
+    sortTime: escapedSql`${event}.expires_at`,
   };
 }
 
@@ -178,20 +178,20 @@ export function scanOf(
 function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
   const { now, retentionMs, blockingReceivers } = settings;
   const event = raw(alias);
-  const blocksKey = sql`delivery.order_phase = 'blocking'
-    and ${when(blockingReceivers, (receiverKeys) => sql`delivery.receiver_key in (${receiverKeys})`)}`;
-  const retention = sql`coalesce(${event}.retention_seconds * 1000000, ${micros(retentionMs)})`;
-  const awaitsRepair = sql`(delivery.status in ('dead', 'orphaned') or delivery.passed_at is not null)
+  const blocksKey = escapedSql`delivery.order_phase = 'blocking'
+    and ${when(blockingReceivers, (receiverKeys) => escapedSql`delivery.receiver_key in (${receiverKeys})`)}`;
+  const retention = escapedSql`coalesce(${event}.retention_seconds * 1000000, ${micros(retentionMs)})`;
+  const awaitsRepair = escapedSql`(delivery.status in ('dead', 'orphaned') or delivery.passed_at is not null)
     and ${isIntact(alias)}
     and ${clock(now)} - delivery.completed_at < least(${REPAIR_SECONDS} * 1000000, ${retention})`;
-  const isUnsettled = sql`delivery.completed_at is null or ${blocksKey}`;
+  const isUnsettled = escapedSql`delivery.completed_at is null or ${blocksKey}`;
   const mustBeKept = {
-    succeeded: sql`delivery.status <> 'succeeded'`,
+    succeeded: escapedSql`delivery.status <> 'succeeded'`,
     settled: isUnsettled,
-    own: sql`${isUnsettled} or ${awaitsRepair}`,
-    ordinary: sql`${isUnsettled} or ${awaitsRepair}`,
+    own: escapedSql`${isUnsettled} or ${awaitsRepair}`,
+    ordinary: escapedSql`${isUnsettled} or ${awaitsRepair}`,
   }[rule];
-  return sql`(
+  return escapedSql`(
     select 1
     from ${tables.deliveries} delivery force index (event)
     where delivery.event_id = ${event}.id and (${mustBeKept})
@@ -200,11 +200,11 @@ function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings
 }
 
 function deliveryCount(tables: MysqlTables, event: string): SqlText {
-  return sql`(
+  return escapedSql`(
     select count(*) from ${tables.deliveries} delivery force index (event) where delivery.event_id = ${raw(event)}.id
   )`;
 }
 
 function limitClause(limit: Optional<number>): SqlText {
-  return typeof limit === "number" ? sql`limit ${limit}` : raw("");
+  return typeof limit === "number" ? escapedSql`limit ${limit}` : raw("");
 }

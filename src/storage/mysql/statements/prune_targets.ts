@@ -9,7 +9,7 @@ import { PRUNED_LIMITS } from "../../sql/targets.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, micros, sql } from "../sql.ts";
+import { clock, escapedSql, micros } from "../escaped_sql.ts";
 import { isOwedToTarget } from "./fragments/queues.ts";
 import { deleteRows } from "./fragments/rows.ts";
 import { holdersAmong, versionsOf } from "./limits.ts";
@@ -25,7 +25,7 @@ async function pruneLimits(session: MysqlSession, tables: MysqlTables, now: Now)
   while (true) {
     const expired = await select(session, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${tables.limits} record
         where record.receiver_key > ${afterKey}
@@ -60,7 +60,7 @@ async function pruneLimits(session: MysqlSession, tables: MysqlTables, now: Now)
  */
 async function prunePauses(session: MysqlSession, { pauses, deliveries }: MysqlTables, now: Now): Promise<number> {
   const rows = await select(session, {
-    sql: (columns) => sql`select ${columns} from ${pauses} pause where pause.scope = 'receiver'`,
+    sql: (columns) => escapedSql`select ${columns} from ${pauses} pause where pause.scope = 'receiver'`,
     columns: {
       name: text("pause.name"),
       version: integer("pause.version"),
@@ -73,7 +73,7 @@ async function prunePauses(session: MysqlSession, { pauses, deliveries }: MysqlT
     if (target === undefined || untilMs === null || micros(untilMs) > readAt) continue;
     const stillOwed = await select(session, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${deliveries} delivery force index (target)
         where ${isOwedToTarget("delivery", target.receiverKey, targetDigest(target.name))}
@@ -83,7 +83,7 @@ async function prunePauses(session: MysqlSession, { pauses, deliveries }: MysqlT
     });
     if (stillOwed.length > 0) continue;
     // If the target has been paused again since the read, its version has changed.
-    deletedCount += await session.execute(sql`
+    deletedCount += await session.execute(escapedSql`
       delete from ${pauses}
       where scope = 'receiver' and name = ${name} and version = ${version}`);
   }

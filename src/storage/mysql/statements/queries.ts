@@ -5,7 +5,7 @@ import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/backe
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { clock, escapedSql, micros, raw, type SqlText, when } from "../escaped_sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
 import { keepsItsTime } from "../../contract/applications.ts";
@@ -31,10 +31,10 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
   return {
     findEvents: (session, { name, ids }) =>
       selectInFiringOrder(session, "event", (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
-        from ${ids ? listedEvents(tables, "event", ids) : sql`${events} event`}
-        where ${when(name, (name) => sql`event.name = ${name}`)}`),
+        from ${ids ? listedEvents(tables, "event", ids) : escapedSql`${events} event`}
+        where ${when(name, (name) => escapedSql`event.name = ${name}`)}`),
 
     /**
      * Finds the receivers that have overdue deliveries, and that no process has announced lately. Locks nothing.
@@ -42,10 +42,10 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      * it has.
      */
     async unlistedReceivers(session, { known, graceMs, now }) {
-      const graceStart = sql`${clock(now)} - ${micros(graceMs)}`;
+      const graceStart = escapedSql`${clock(now)} - ${micros(graceMs)}`;
       const unannounced = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (
             select delivery.phase, delivery.receiver_key, min(delivery.queue_at) as due_since
@@ -72,9 +72,11 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      */
     announce: (session, { receivers, app, release, now }) =>
       session.atomically(async (tx) => {
-        const rows = [...new Set(receivers)].sort().map((key) => sql`(${key}, ${app}, ${release}, ${clock(now)})`);
+        const rows = [...new Set(receivers)].sort().map((key) =>
+          escapedSql`(${key}, ${app}, ${release}, ${clock(now)})`
+        );
         if (rows.length > 0) {
-          await tx.execute(sql`
+          await tx.execute(escapedSql`
             insert into ${announcements} (receiver_key, app, \`release\`, last_seen)
             values ${rows} as incoming
             on duplicate key update last_seen = greatest(${announcements}.last_seen, incoming.last_seen)`);
@@ -85,7 +87,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
           release: text("expired.release"),
         };
         const selectExpired = (columns: SqlText): SqlText =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${announcements} expired
           where expired.app = ${app}
@@ -94,7 +96,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         // Usually none has expired, so look without locks first.
         if ((await select(tx, { sql: selectExpired, columns: primaryKey })).length === 0) return [];
         const locked = await select(tx, {
-          sql: (columns) => sql`${selectExpired(columns)} for update skip locked`,
+          sql: (columns) => escapedSql`${selectExpired(columns)} for update skip locked`,
           columns: primaryKey,
         });
         await deleteRows(tx, announcements, locked);
@@ -104,8 +106,8 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
     /** Stores an app's declarations. Locks their rows in one order, so that two of its processes cannot deadlock. */
     async declare(session, { app, declarations, now }) {
       const rows = declarations.toSorted((a, b) => `${a.kind} ${a.name}` < `${b.kind} ${b.name}` ? -1 : 1)
-        .map(({ kind, name, definition }) => sql`(${app}, ${kind}, ${name}, ${clock(now)}, ${definition})`);
-      await session.execute(sql`
+        .map(({ kind, name, definition }) => escapedSql`(${app}, ${kind}, ${name}, ${clock(now)}, ${definition})`);
+      await session.execute(escapedSql`
         insert into ${tables.declarations} (app, kind, name, last_seen, definition)
         values ${rows} as incoming
         on duplicate key update
@@ -126,7 +128,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
       const lacksOrderKey = raw("delivery.phase = 'owed' and delivery.order_key is null");
       const found = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${deliveries} delivery force index (queue)
           where ${lacksOrderKey} and delivery.receiver_key in (${receivers})
@@ -134,7 +136,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
         columns: { id: text("delivery.id") },
       });
       if (found.length === 0) return [];
-      const eventKey = sql`(select event.key from ${events} event where event.id = delivery.event_id)`;
+      const eventKey = escapedSql`(select event.key from ${events} event where event.id = delivery.event_id)`;
       return await session.atomically(async (tx) => {
         const locked = await lockRows(tx, {
           table: deliveries,
@@ -143,7 +145,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
           where: lacksOrderKey,
           columns: {
             id: text("delivery.id"),
-            key: text(sql`coalesce(${eventKey}, delivery.event_id)`),
+            key: text(escapedSql`coalesce(${eventKey}, delivery.event_id)`),
             targetDigest: nullable(text("delivery.target_digest")),
           },
         });
@@ -162,13 +164,14 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      */
     async releaseUnknown(session, { worker, heldIds }) {
       // The last condition keeps the claim of a row that waits in a task queue. Parking made it due after its claim.
-      const isClaimed = sql`delivery.phase = 'owed'
+      const isClaimed = escapedSql`delivery.phase = 'owed'
         and delivery.claimed_by = ${worker}
         and delivery.leased_until is not null
         and delivery.available_at <= delivery.claimed_at`;
       const columns = { id: text("delivery.id") };
       const claimed = await select(session, {
-        sql: (columns) => sql`select ${columns} from ${deliveries} delivery force index (queue) where ${isClaimed}`,
+        sql: (columns) =>
+          escapedSql`select ${columns} from ${deliveries} delivery force index (queue) where ${isClaimed}`,
         columns,
       });
       const held = new Set(heldIds);

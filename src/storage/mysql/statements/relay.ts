@@ -4,7 +4,7 @@ import { DUPLICATE_KEY, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { clock, micros, sql } from "../sql.ts";
+import { clock, escapedSql, micros } from "../escaped_sql.ts";
 
 /** Builds the queries for pauses and heartbeats. */
 export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<PauseQueries & HeartbeatQueries> {
@@ -14,7 +14,7 @@ export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<
      * table that this user may not read. A missing grant would then make the relay ignore every pause.
      */
     async hasPauses(session) {
-      const result = await session.tryQuery(sql`select 1 from ${pauses} limit 0`, NO_SUCH_TABLE);
+      const result = await session.tryQuery(escapedSql`select 1 from ${pauses} limit 0`, NO_SUCH_TABLE);
       return result === null ? [] : [{}];
     },
 
@@ -27,12 +27,12 @@ export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<
       try {
         await session.atomically(async (tx) => {
           // The version always changes, so it does not matter whether the pool counts matched or changed rows.
-          const updatedCount = await tx.execute(sql`
+          const updatedCount = await tx.execute(escapedSql`
             update ${pauses}
             set version = version + 1, state = ${state}
             where scope = ${scope} and name = ${name} and version = ${expected}`);
           if (updatedCount > 0) return;
-          await tx.execute(sql`
+          await tx.execute(escapedSql`
             insert into ${pauses} (scope, name, version, state)
             values (${scope}, ${name}, ${expected + 1n}, ${state})`);
         });
@@ -48,24 +48,24 @@ export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<
      * more than one row. The delete checks the time again, because that relay may have written since it was read.
      */
     async writeHeartbeat(session, { worker, report, keepMs, now }) {
-      await session.execute(sql`
+      await session.execute(escapedSql`
         insert into ${heartbeats} (worker, seen_at, report)
         values (${worker}, ${clock(now)}, ${report}) as latest
         on duplicate key update seen_at = latest.seen_at, report = latest.report`);
-      const isExpired = sql`seen_at < ${clock(now)} - ${micros(keepMs)}`;
+      const isExpired = escapedSql`seen_at < ${clock(now)} - ${micros(keepMs)}`;
       const rows = await select(session, {
-        sql: (columns) => sql`select ${columns} from ${heartbeats} where ${isExpired}`,
+        sql: (columns) => escapedSql`select ${columns} from ${heartbeats} where ${isExpired}`,
         columns: { worker: text("worker") },
       });
       for (const expired of rows) {
-        await session.execute(sql`delete from ${heartbeats} where worker = ${expired.worker} and ${isExpired}`);
+        await session.execute(escapedSql`delete from ${heartbeats} where worker = ${expired.worker} and ${isExpired}`);
       }
       return [];
     },
 
     /** Deletes the heartbeat of a relay that is stopping. */
     async removeHeartbeat(session, { worker }) {
-      await session.execute(sql`delete from ${heartbeats} where worker = ${worker}`);
+      await session.execute(escapedSql`delete from ${heartbeats} where worker = ${worker}`);
       return [];
     },
   };

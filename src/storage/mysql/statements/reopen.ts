@@ -9,7 +9,7 @@ import { instant, nullable, text } from "../../sql/columns.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { DATABASE_CLOCK, micros, raw, sql, type SqlValue } from "../sql.ts";
+import { DATABASE_CLOCK, escapedSql, micros, raw, type SqlValue } from "../escaped_sql.ts";
 import { isIntact } from "./fragments/events.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./fragments/lists.ts";
 import { batchesOf, idsOf, writeRows } from "./fragments/rows.ts";
@@ -63,7 +63,7 @@ export async function countReopen(
 ): Promise<Reopened> {
   const events = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedEvents(tables, "event", eventIdsOf(wanted))}
       where ${isIntact("event")}`,
@@ -83,7 +83,7 @@ export function requeue(
   const findDead = (tx: MysqlSession): Promise<{ id: string; eventId: string }[]> =>
     select(tx, {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${listedDeliveries(tables, "delivery", ids)}
         where delivery.status = 'dead'`,
@@ -133,7 +133,7 @@ function eventIdsOf(deliveries: readonly { readonly eventId: string }[]): string
 async function lockEvents(tx: MysqlSession, tables: MysqlTables, ids: readonly string[]): Promise<Set<string>> {
   const locked = await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedEvents(tables, "event", ids.toSorted())}
       where ${isIntact("event")}
@@ -145,7 +145,7 @@ async function lockEvents(tx: MysqlSession, tables: MysqlTables, ids: readonly s
 
 async function readClock(tx: MysqlSession): Promise<Instant> {
   const [clock] = await select(tx, {
-    sql: (columns) => sql`select ${columns}`,
+    sql: (columns) => escapedSql`select ${columns}`,
     columns: { now: instant(DATABASE_CLOCK) },
   });
   return clock!.now;
@@ -167,7 +167,7 @@ async function classify(
     if (eventIds.has(delivery.eventId) && !unmatched.has(identity)) unmatched.set(identity, delivery);
   }
   const existing = await select(session, {
-    sql: (columns) => sql`select ${columns} from ${deliveriesOfEvents(tables, "delivery", [...eventIds])}`,
+    sql: (columns) => escapedSql`select ${columns} from ${deliveriesOfEvents(tables, "delivery", [...eventIds])}`,
     columns: {
       id: text("delivery.id"),
       status: text("delivery.status"),
@@ -202,8 +202,8 @@ async function insert(
     ...owedFields(delivery, now),
   }));
   for (const batch of batchesOf(rows)) {
-    await tx.execute(sql`
+    await tx.execute(escapedSql`
       insert into ${deliveries} (${raw(Object.keys(batch[0]!).join())})
-      values ${batch.map((row) => sql`(${Object.values(row)})`)}`);
+      values ${batch.map((row) => escapedSql`(${Object.values(row)})`)}`);
   }
 }

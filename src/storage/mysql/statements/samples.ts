@@ -12,7 +12,7 @@ import type { Status } from "../../contract/states.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, micros, raw, sql, type SqlText, when } from "../sql.ts";
+import { clock, escapedSql, micros, raw, type SqlText, when } from "../escaped_sql.ts";
 import { runningAmong } from "./fragments/running.ts";
 
 /** Builds the queries for the dashboard. */
@@ -25,31 +25,33 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
      * claims.
      */
     async sampleQueues(session, { receiverKey, now }) {
-      const owedDeliveries = sql`${deliveries} delivery force index (queue)
+      const owedDeliveries = escapedSql`${deliveries} delivery force index (queue)
         where delivery.phase = 'owed' and ${matchesReceiver("delivery", receiverKey)}`;
       const isRunning = await runningAmong(session, tables, { source: owedDeliveries, alias: "delivery", now });
-      const isScheduled = sql`coalesce(delivery.due_at > ${clock(now)}, false)`;
+      const isScheduled = escapedSql`coalesce(delivery.due_at > ${clock(now)}, false)`;
       const phases = await selectUnion(session, [
         {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${owedDeliveries}
             group by delivery.receiver_key`,
           columns: {
             receiverKey: text("delivery.receiver_key"),
             phase: text("'owed'"),
-            count: countIf(sql`not ${isScheduled}`),
+            count: countIf(escapedSql`not ${isScheduled}`),
             running: countIf(isRunning),
             failing: countIf("delivery.status = 'failed'"),
             scheduled: countIf(isScheduled),
-            future: countIf(sql`delivery.available_at > ${clock(now)}`),
-            oldest: nullable(mapped(text(sql`min(if(${isScheduled}, null, ${ageKeyOf("delivery")}))`), parseAgeKey)),
+            future: countIf(escapedSql`delivery.available_at > ${clock(now)}`),
+            oldest: nullable(
+              mapped(text(escapedSql`min(if(${isScheduled}, null, ${ageKeyOf("delivery")}))`), parseAgeKey),
+            ),
           },
         },
         {
           sql: (columns) =>
-            sql`
+            escapedSql`
             select ${columns}
             from ${deliveries} ended force index (queue)
             where ended.phase in ('dead', 'orphaned') and ${matchesReceiver("ended", receiverKey)}
@@ -99,15 +101,15 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
       const since = micros(sinceMs);
       const width = micros(widthMs);
       const until = since + width * BigInt(bucketCount);
-      const isInPeriod = (time: string): SqlText => sql`${raw(time)} >= ${since} and ${raw(time)} < ${until}`;
-      const bucketOf = (time: string): SqlText => sql`(${raw(time)} - ${since}) div ${width}`;
+      const isInPeriod = (time: string): SqlText => escapedSql`${raw(time)} >= ${since} and ${raw(time)} < ${until}`;
+      const bucketOf = (time: string): SqlText => escapedSql`(${raw(time)} - ${since}) div ${width}`;
       const happenedAt = "coalesce(delivery.completed_at, delivery.claimed_at)";
       // A value gets the columns' character set. A plain literal would have the connection's.
       const succeeded: Status = "succeeded";
       const keysWithSuccesses = receiverKey ?? await receiversWith(session, tables, "succeeded");
       return await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (
             select success.receiver_key, ${bucketOf("success.queue_at")} as bucket, success.phase as outcome,
@@ -155,7 +157,7 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
     async sampleChain(session, { correlationId, rootEventId, limit }) {
       const chain = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           (
             select ${columns}
             from ${events} event force index (correlation)
@@ -177,7 +179,7 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
       });
       const counts = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${deliveries} delivery force index (event)
           where delivery.event_id in (${chain.map(({ id }) => id)})
@@ -198,7 +200,7 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
     sampleActivity: (session, { limit }) =>
       select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ${deliveries} delivery force index (primary)
           order by delivery.id desc
@@ -207,7 +209,7 @@ export function sampleQueries(tables: MysqlTables): MysqlQueries<SampleQueries> 
           receiverKey: text("delivery.receiver_key"),
           status: text<Status>("delivery.status"),
           sinceMs: epochMs("delivery.owed_since"),
-          lagMs: nullable(integer(sql`(delivery.completed_at - ${dueSince("delivery")}) div 1000`)),
+          lagMs: nullable(integer(escapedSql`(delivery.completed_at - ${dueSince("delivery")}) div 1000`)),
         },
       }),
   };
@@ -222,7 +224,7 @@ async function receiversWith(
 ): Promise<string[]> {
   const receivers = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from (
         select delivery.phase, delivery.receiver_key
@@ -237,7 +239,7 @@ async function receiversWith(
 
 /** Whether a row belongs to the receiver. Without a key, every row matches. */
 function matchesReceiver(alias: string, receiverKey: Optional<string>): SqlText {
-  return when(receiverKey, (key) => sql`${raw(alias)}.receiver_key = ${key}`);
+  return when(receiverKey, (key) => escapedSql`${raw(alias)}.receiver_key = ${key}`);
 }
 
 /** When a delivery first became due: when it became owed, or at its scheduled time if that is later. */
@@ -251,7 +253,9 @@ function dueSince(alias: string): SqlText {
  */
 function ageKeyOf(alias: string): SqlText {
   const delivery = raw(alias);
-  return sql`concat_ws(' ', lpad(${dueSince(alias)}, 19, '0'), lpad(${delivery}.id, 19, '0'), ${delivery}.event_id)`;
+  return escapedSql`concat_ws(' ', lpad(${
+    dueSince(alias)
+  }, 19, '0'), lpad(${delivery}.id, 19, '0'), ${delivery}.event_id)`;
 }
 
 function parseAgeKey(ageKey: string): QueueSample["oldest"] {

@@ -9,7 +9,7 @@ import { columnsOf } from "../../sql/settle.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
-import { clock, integers, micros, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, integers, micros, raw, type SqlText } from "../escaped_sql.ts";
 import { withFailure } from "./fragments/failures.ts";
 import { type RowValues, updateRows } from "./fragments/rows.ts";
 
@@ -72,7 +72,7 @@ export async function readDeliveries<Row extends StoredClaim>(
   if (ids.length === 0) return new Map();
   const rows = await select<Row>(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${deliveries} delivery force index (primary)
       where delivery.id in (${integers(ids)})
@@ -106,7 +106,7 @@ export function deleteSucceeded(
   ids: readonly string[],
   isCurrent: SqlText,
 ): Promise<number> {
-  return tx.execute(sql`
+  return tx.execute(escapedSql`
       delete delivery
       from ${deliveries} delivery force index (primary)
       where delivery.id in (${integers(ids)}) and ${isCurrent}`);
@@ -115,7 +115,7 @@ export function deleteSucceeded(
 /** The assignments that record a success. */
 export function successAssignments(alias: string, now?: Instant): SqlText {
   const delivery = raw(alias);
-  return sql`${delivery}.status = 'succeeded',
+  return escapedSql`${delivery}.status = 'succeeded',
     ${delivery}.attempts = ${delivery}.attempts + 1,
     ${delivery}.completed_at = ${clock(now)},
     ${delivery}.leased_until = null`;

@@ -10,7 +10,7 @@ import type { StrandedDeliveryQueries } from "../../sql/backend_queries/erasure.
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { clock, micros, raw, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, micros, raw, type SqlText } from "../escaped_sql.ts";
 import { cancelWithReason } from "./erasure.ts";
 import { lockFirst } from "./fragments/index_search.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
@@ -31,7 +31,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
      */
     async strandedInOrder(session, { receiverKey, orderKey, id }) {
       const pageOf = (phase: "owed" | "blocking"): SqlText =>
-        sql`
+        escapedSql`
         select delivery.receiver_key, delivery.order_key, delivery.id, delivery.event_id
         from ${deliveries} delivery force index (ordered)
         where delivery.order_phase = ${phase}
@@ -43,7 +43,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
         limit ${ERASURE_ROWS}`;
       const page = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from ((${pageOf("owed")}) union all (${pageOf("blocking")})) page
           order by page.receiver_key, page.order_key, page.id
@@ -63,7 +63,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
     /** Cancels the deliveries that `strandedInOrder` found. Skips those that are locked or have a live lease. */
     cancelStranded: (session, { ids, now }) =>
       session.atomically(async (tx) => {
-        const isCancellable = sql`delivery.status in ('pending', 'failed', 'dead')
+        const isCancellable = escapedSql`delivery.status in ('pending', 'failed', 'dead')
           and ${hasNoLiveLease("delivery", clock(now))}`;
         const locked = await lockRows(tx, {
           table: deliveries,
@@ -88,7 +88,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
     async strandedEvents(session, { above, below, retentionMs, now }) {
       const events = await select(session, {
         sql: (columns) =>
-          sql`
+          escapedSql`
           select ${columns}
           from (
             select page.event_id, count(*) as rows_in_page
@@ -104,7 +104,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
           order by page_event.event_id`,
         columns: {
           eventId: text("page_event.event_id"),
-          expiredDeliveries: integer(sql`
+          expiredDeliveries: integer(escapedSql`
             case when ${isEventMissing(tables, "page_event.event_id")} then (
               select count(*)
               from ${deliveries} expired force index (event)
@@ -130,7 +130,7 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
           table: deliveries,
           alias: "delivery",
           index: "event",
-          where: sql`delivery.event_id in (${eventIds})
+          where: escapedSql`delivery.event_id in (${eventIds})
             and delivery.completed_at < ${clock(now)} - ${micros(retentionMs)}`,
           orderBy: "delivery.event_id",
           limit: ERASURE_ROWS,
@@ -153,5 +153,5 @@ export function strandedQueries(tables: MysqlTables): MysqlQueries<StrandedDeliv
 
 /** Whether no event has the id in this column. */
 export function isEventMissing({ events }: MysqlTables, eventId: string): SqlText {
-  return sql`(select 1 from ${events} event where event.id = ${raw(eventId)}) is null`;
+  return escapedSql`(select 1 from ${events} event where event.id = ${raw(eventId)}) is null`;
 }

@@ -8,7 +8,7 @@ import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, sql, type SqlText } from "../sql.ts";
+import { clock, escapedSql, type SqlText } from "../escaped_sql.ts";
 import { textList } from "./fragments/lists.ts";
 
 /** Builds the queries for last successes. */
@@ -24,24 +24,24 @@ export function successQueries(
      */
     async lastSuccesses(session, { receiverKeys, now }) {
       const rows = await selectUnion(session, [{
-        sql: (columns) => sql`select ${columns}`,
+        sql: (columns) => escapedSql`select ${columns}`,
         columns: {
           receiverKey: nullable(text("null")),
           at: nullable(instant(clock(now))),
           savedAt: nullable(instant("null")),
         },
       }, {
-        sql: (columns) => sql`select ${columns} from ${textList("receiver", receiverKeys)}`,
+        sql: (columns) => escapedSql`select ${columns} from ${textList("receiver", receiverKeys)}`,
         columns: {
           receiverKey: nullable(text("receiver.item")),
-          at: nullable(instant(sql`(
+          at: nullable(instant(escapedSql`(
             select delivery.queue_at
             from ${tables.deliveries} delivery force index (queue)
             where delivery.phase = 'succeeded' and delivery.receiver_key = receiver.item
             order by delivery.phase desc, delivery.receiver_key desc, delivery.queue_at desc
             limit 1
           )`)),
-          savedAt: nullable(instant(sql`(
+          savedAt: nullable(instant(escapedSql`(
             select saved.last_succeeded_at from ${tables.successes} saved where saved.receiver_key = receiver.item
           )`)),
         },
@@ -51,7 +51,7 @@ export function successQueries(
 
     /** Saves the time of a success whose row is not kept. Locks the receiver's row. */
     async rememberSuccess(session, { receiverKey, now }) {
-      await session.execute(upsert(tables, [sql`(${receiverKey}, ${clock(now)})`]));
+      await session.execute(upsert(tables, [escapedSql`(${receiverKey}, ${clock(now)})`]));
       return [];
     },
   };
@@ -72,12 +72,12 @@ export async function rememberSuccesses(
     if (at !== null) latest.set(receiverKey, at);
   }
   if (latest.size === 0) return;
-  await tx.execute(upsert(tables, [...latest.keys()].sort().map((key) => sql`(${key}, ${latest.get(key)})`)));
+  await tx.execute(upsert(tables, [...latest.keys()].sort().map((key) => escapedSql`(${key}, ${latest.get(key)})`)));
 }
 
 /** Never moves a receiver's time backwards. */
 function upsert({ successes }: MysqlTables, rows: readonly SqlText[]): SqlText {
-  return sql`
+  return escapedSql`
     insert into ${successes} (receiver_key, last_succeeded_at)
     values ${rows} as incoming
     on duplicate key update last_succeeded_at = greatest(${successes}.last_succeeded_at, incoming.last_succeeded_at)`;

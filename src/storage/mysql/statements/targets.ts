@@ -12,7 +12,7 @@ import type { MysqlTables } from "../identifiers.ts";
 import { headsOf, scanKeys } from "./claim_ordered.ts";
 import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, micros, raw, sql, type SqlText, valuesTable, when } from "../sql.ts";
+import { clock, escapedSql, micros, raw, type SqlText, valuesTable, when } from "../escaped_sql.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { isNextForKey, isUnblocked } from "./fragments/order_keys.ts";
 import { isOwedTo, isOwedToTarget } from "./fragments/queues.ts";
@@ -66,9 +66,9 @@ function recentOf(
     target: text("delivery.target"),
     orderKey: nullable(text("delivery.order_key")),
     availableAt: instant("delivery.queue_at"),
-    isDue: flag(sql`delivery.queue_at <= ${now}`),
+    isDue: flag(escapedSql`delivery.queue_at <= ${now}`),
     // The time until it is both due and unleased. Null if it waits for another delivery of its ordering key.
-    waitMs: nullable(integer(sql`case
+    waitMs: nullable(integer(escapedSql`case
       when ${hasItsTurn}
       then greatest(0, ceil((greatest(delivery.queue_at, coalesce(delivery.leased_until, 0)) - ${now}) / 1000))
     end`)),
@@ -76,24 +76,24 @@ function recentOf(
   return [
     {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${tables.deliveries} delivery force index (queue)
         where ${isOwedTo("delivery", receiver.key)}
           and delivery.queue_at <= ${now}
-          and ${when(receiver.lookbackMs, (ms) => sql`delivery.queue_at >= ${now} - ${micros(ms)}`)}
+          and ${when(receiver.lookbackMs, (ms) => escapedSql`delivery.queue_at >= ${now} - ${micros(ms)}`)}
         order by delivery.queue_at desc, delivery.id desc
         limit ${window}`,
       columns,
     },
     {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${tables.deliveries} delivery force index (queue)
         where ${isOwedTo("delivery", receiver.key)}
           and delivery.queue_at > ${now}
-          and ${when(receiver.lookaheadMs, (ms) => sql`delivery.queue_at <= ${now} + ${micros(ms)}`)}
+          and ${when(receiver.lookaheadMs, (ms) => escapedSql`delivery.queue_at <= ${now} + ${micros(ms)}`)}
         order by delivery.queue_at, delivery.id
         limit ${UPCOMING_ROWS}`,
       columns,
@@ -112,7 +112,7 @@ async function nextDigests(
 ): Promise<string[]> {
   const targets = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from (
         select delivery.owed_target
@@ -140,7 +140,7 @@ function dueAmong(
 ): Promise<FoundTarget[]> {
   return select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${valuesTable("visited (digest)", digests.map((digest) => [digest]))}
       straight_join ${deliveries} oldest force index (primary) on oldest.id = (
@@ -156,7 +156,7 @@ function dueAmong(
       digest: text("visited.digest"),
       target: text("oldest.target"),
       availableAt: instant("oldest.target_at"),
-      hasMore: flag(sql`(
+      hasMore: flag(escapedSql`(
         select successor.target_at
         from ${deliveries} successor force index (target)
         where ${isOwedToTarget("successor", receiverKey, raw("visited.digest"))}
@@ -180,7 +180,7 @@ async function withClaimableKey(
   targets: readonly FoundTarget[],
 ): Promise<FoundTarget[]> {
   const keys = await scanKeys(session, tables, targets.map(({ digest }) => ({ receiverKey, digest })), SWEPT_KEYS);
-  const isClaimable = sql`delivery.queue_at <= ${clock(now)}
+  const isClaimable = escapedSql`delivery.queue_at <= ${clock(now)}
     and ${hasNoLiveLease("delivery", clock(now))}
     and ${isUnblocked(tables, "delivery", [{ key: receiverKey, blocksOnDead }])}`;
   const claimableKeys = await headsOf(session, tables, keys, isClaimable, keys.length);

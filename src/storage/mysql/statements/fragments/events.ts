@@ -1,5 +1,5 @@
 /** SQL about events and their dedupe keys. Each function takes the alias of an event. */
-import { raw, type SqlText } from "../../sql.ts";
+import { raw, type SqlText } from "../../escaped_sql.ts";
 
 /** The `slot` of a key's own row in `dedupe_keys` and `locks`. Other slots hold guard rows; see `key_locks.ts`. */
 export const KEY_SLOT: SqlText = raw("x'01'");

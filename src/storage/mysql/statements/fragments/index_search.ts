@@ -2,7 +2,7 @@
 import { type ColumnsOf, text } from "../../../sql/columns.ts";
 import { select } from "../../select.ts";
 import type { MysqlSession } from "../../session.ts";
-import { integers, raw, sql, type SqlText } from "../../sql.ts";
+import { escapedSql, integers, raw, type SqlText } from "../../escaped_sql.ts";
 import { idsOf, lockRows } from "./rows.ts";
 
 /** A longer list could exceed the range optimizer's memory, and the statement would scan the table. */
@@ -28,10 +28,10 @@ export async function findIds(
 ): Promise<string[]> {
   const row = raw(alias);
   // Adding 0 keeps the optimizer from splitting the index range at each listed id.
-  const isNew = except.length === 0 ? true : sql`${row}.id + 0 not in (${integers(except)})`;
+  const isNew = except.length === 0 ? true : escapedSql`${row}.id + 0 not in (${integers(except)})`;
   const rows = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${table} ${row} force index (${raw(index)})
       where ${where} and ${isNew}

@@ -7,7 +7,7 @@
  * wrote.
  */
 import type { Fence } from "../../../contract/settlement.ts";
-import { raw, sql, type SqlText } from "../../sql.ts";
+import { escapedSql, raw, type SqlText } from "../../escaped_sql.ts";
 
 /**
  * Whether this is the fence's row, and the fence's claim still holds it. An expired lease still holds, until another
@@ -15,7 +15,7 @@ import { raw, sql, type SqlText } from "../../sql.ts";
  */
 export function isHeldByClaim(alias: string, { id, claimedBy, claimedAt }: Fence): SqlText {
   const row = raw(alias);
-  return sql`${row}.id = ${BigInt(id)}
+  return escapedSql`${row}.id = ${BigInt(id)}
     and ${row}.claimed_by = ${claimedBy}
     and ${row}.claimed_at = ${claimedAt}
     and ${row}.completed_at is null
@@ -25,7 +25,7 @@ export function isHeldByClaim(alias: string, { id, claimedBy, claimedAt }: Fence
 /** Whether the row is unclaimed, or its lease has expired. */
 export function hasNoLiveLease(alias: string, now: SqlText): SqlText {
   const row = raw(alias);
-  return sql`(${row}.leased_until is null or ${row}.leased_until <= ${now})`;
+  return escapedSql`(${row}.leased_until is null or ${row}.leased_until <= ${now})`;
 }
 
 /** Whether a leased row waits in an external task queue. `renew` marks that by making it due when its lease ends. */

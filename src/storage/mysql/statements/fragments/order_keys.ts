@@ -7,14 +7,14 @@
  */
 import type { OrderedReceiver } from "../../../contract/ordered.ts";
 import type { MysqlTables } from "../../identifiers.ts";
-import { raw, sql, type SqlText, type SqlValue } from "../../sql.ts";
+import { escapedSql, raw, type SqlText, type SqlValue } from "../../escaped_sql.ts";
 
 /**
  * The id of an order key's candidate: its leased row, live or lapsed, or else its first owed row. Sorts by the whole
  * index, because MySQL does not treat a correlated column as a constant, and would sort all of the key's rows.
  */
 export function candidateOf({ deliveries }: MysqlTables, receiverKey: SqlValue, orderKey: SqlValue): SqlText {
-  return sql`(
+  return escapedSql`(
     select of_key.id
     from ${deliveries} of_key force index (ordered)
     where of_key.order_phase = 'owed' and of_key.receiver_key = ${receiverKey} and of_key.queue_key = ${orderKey}
@@ -26,7 +26,7 @@ export function candidateOf({ deliveries }: MysqlTables, receiverKey: SqlValue, 
 /** Whether a delivery has not started, and a dead delivery of its key precedes it. */
 export function isBlocked({ deliveries }: MysqlTables, alias: string): SqlText {
   const delivery = raw(alias);
-  return sql`(${delivery}.leased_until is null and (
+  return escapedSql`(${delivery}.leased_until is null and (
     select 1
     from ${deliveries} blocker force index (ordered)
     where blocker.order_phase = 'blocking'
@@ -41,14 +41,14 @@ export function isBlocked({ deliveries }: MysqlTables, alias: string): SqlText {
 export function isUnblocked(tables: MysqlTables, alias: string, receivers: readonly OrderedReceiver[]): SqlText {
   const blocking = receivers.filter(({ blocksOnDead }) => blocksOnDead).map(({ key }) => key);
   if (blocking.length === 0) return raw("true");
-  return sql`not (${raw(alias)}.receiver_key in (${blocking}) and ${isBlocked(tables, alias)})`;
+  return escapedSql`not (${raw(alias)}.receiver_key in (${blocking}) and ${isBlocked(tables, alias)})`;
 }
 
 /** Whether a delivery is its key's candidate, and is not blocked. True of any delivery without a key. */
 export function isNextForKey(tables: MysqlTables, alias: string, receivers: readonly OrderedReceiver[]): SqlText {
   const delivery = raw(alias);
-  const candidate = candidateOf(tables, sql`${delivery}.receiver_key`, sql`${delivery}.order_key`);
-  return sql`(${delivery}.order_key is null
+  const candidate = candidateOf(tables, escapedSql`${delivery}.receiver_key`, escapedSql`${delivery}.order_key`);
+  return escapedSql`(${delivery}.order_key is null
     or ${delivery}.id = ${candidate} and ${isUnblocked(tables, alias, receivers)})`;
 }
 
@@ -58,7 +58,7 @@ export function isNextForKey(tables: MysqlTables, alias: string, receivers: read
  */
 export function hasNoRunningSibling({ deliveries }: MysqlTables, alias: string, now: SqlText): SqlText {
   const delivery = raw(alias);
-  return sql`(${delivery}.leased_until is null or (
+  return escapedSql`(${delivery}.leased_until is null or (
     select 1
     from ${deliveries} sibling force index (ordered)
     where sibling.order_phase = 'owed'

@@ -6,18 +6,18 @@
  * equal `target_digest` and `available_at`.
  */
 import type { Now } from "../../../sql/backend_queries/query.ts";
-import { clock, micros, raw, sql, type SqlText, type SqlValue } from "../../sql.ts";
+import { clock, escapedSql, micros, raw, type SqlText, type SqlValue } from "../../escaped_sql.ts";
 
 /** Whether a delivery is owed to the receiver. `force index (queue)` reads these in claim order: `queue_at, id`. */
 export function isOwedTo(alias: string, receiverKey: SqlValue): SqlText {
   const delivery = raw(alias);
-  return sql`${delivery}.phase = 'owed' and ${delivery}.receiver_key = ${receiverKey}`;
+  return escapedSql`${delivery}.phase = 'owed' and ${delivery}.receiver_key = ${receiverKey}`;
 }
 
 /** Whether a delivery is owed to one target. `force index (target)` reads these in claim order: `target_at, id`. */
 export function isOwedToTarget(alias: string, receiverKey: SqlValue, targetDigest: SqlValue): SqlText {
   const delivery = raw(alias);
-  return sql`${delivery}.receiver_key = ${receiverKey} and ${delivery}.owed_target = ${targetDigest}`;
+  return escapedSql`${delivery}.receiver_key = ${receiverKey} and ${delivery}.owed_target = ${targetDigest}`;
 }
 
 /** What counts as due. */
@@ -32,7 +32,9 @@ export interface Due {
 /** Whether an owed delivery's time has come. */
 export function isDue(alias: string, { now, ignoreBackoff, dueForMs = 0 }: Due): SqlText {
   const delivery = raw(alias);
-  const isAvailable = sql`${delivery}.queue_at <= ${clock(now)} - ${micros(dueForMs)}`;
+  const isAvailable = escapedSql`${delivery}.queue_at <= ${clock(now)} - ${micros(dueForMs)}`;
   if (!ignoreBackoff) return isAvailable;
-  return sql`(${isAvailable} or ${delivery}.status = 'failed' and coalesce(${delivery}.due_at <= ${clock(now)}, true))`;
+  return escapedSql`(${isAvailable} or ${delivery}.status = 'failed' and coalesce(${delivery}.due_at <= ${
+    clock(now)
+  }, true))`;
 }

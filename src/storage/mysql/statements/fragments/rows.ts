@@ -6,7 +6,7 @@
 import type { ColumnsOf } from "../../../sql/columns.ts";
 import { select } from "../../select.ts";
 import type { MysqlSession } from "../../session.ts";
-import { integers, quoted, raw, sql, type SqlText, type SqlValue, valuesTable } from "../../sql.ts";
+import { escapedSql, integers, quoted, raw, type SqlText, type SqlValue, valuesTable } from "../../escaped_sql.ts";
 
 /** How many rows one statement writes. */
 const ROWS_PER_WRITE = 1000;
@@ -34,7 +34,7 @@ export async function lockRows<Row>(
   const row = raw(alias);
   return await select(tx, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${table} ${row} force index (primary)
       where ${row}.id in (${integers(ids)}) and ${where ?? true}
@@ -53,7 +53,7 @@ export async function updateRows(
 ): Promise<void> {
   if (ids.length === 0) return;
   const row = raw(alias);
-  await tx.execute(sql`
+  await tx.execute(escapedSql`
     update ${table} ${row} force index (primary)
     set ${set}
     where ${row}.id in (${integers(ids)}) and ${where ?? true}`);
@@ -67,7 +67,7 @@ export async function writeRows(
   if (rows.length === 0) return;
   const names = Object.keys(rows[0]!);
   const assignments = names.filter((name) => name !== "id").map((name) => raw(`existing.${name} = updated.${name}`));
-  await tx.execute(sql`
+  await tx.execute(escapedSql`
     update ${valuesTable(`updated (${names})`, rows.map(Object.values))}
     straight_join ${table} existing force index (primary) on existing.id = updated.id
     set ${assignments}
@@ -86,7 +86,7 @@ export async function deleteRows(
 ): Promise<void> {
   for (const batch of batchesOf(keys)) {
     const keyColumns = Object.keys(batch[0]!).map(quoted).join(", ");
-    await tx.execute(sql`
+    await tx.execute(escapedSql`
       delete existing
       from ${valuesTable(`listed (${keyColumns})`, batch.map(Object.values))}
       straight_join ${table} existing force index (primary) using (${raw(keyColumns)})`);

@@ -8,7 +8,7 @@ import type { Sql } from "../../../sql/template.ts";
 import type { MysqlTables } from "../../identifiers.ts";
 import { select, selectUnion } from "../../select.ts";
 import type { MysqlSession } from "../../session.ts";
-import { clock, integers, raw, sql, type SqlText } from "../../sql.ts";
+import { clock, escapedSql, integers, raw, type SqlText } from "../../escaped_sql.ts";
 import { isParked } from "./leases.ts";
 import { listedDeliveries } from "./lists.ts";
 
@@ -34,13 +34,13 @@ export async function runningAmong(
   const rows = await selectUnion(session, [
     // This row reports the time even if no lease has expired.
     {
-      sql: (columns) => sql`select ${columns}`,
+      sql: (columns) => escapedSql`select ${columns}`,
       columns: { expiredId: nullable(text("null")), searchedAt: instant(clock(now)) },
     },
     // A parked row has no transaction, so it need not be examined.
     {
       sql: (columns) =>
-        sql`
+        escapedSql`
         select ${columns}
         from ${source}
           and ${delivery}.leased_until <= ${clock(now)}
@@ -52,7 +52,7 @@ export async function runningAmong(
   const lockedIds = await lockedAmong(session, tables, rows.flatMap(({ expiredId }) => expiredId ?? []));
   // A lease that expires after the search has not been examined, and counts as live. The id 0, which no delivery has,
   // keeps the list from being empty.
-  return sql`(${delivery}.leased_until > ${searchedAt}
+  return escapedSql`(${delivery}.leased_until > ${searchedAt}
     or ${delivery}.leased_until is not null and ${delivery}.id in (${integers(["0", ...lockedIds])}))`;
 }
 
@@ -65,7 +65,7 @@ async function lockedAmong(session: MysqlSession, tables: MysqlTables, ids: read
   if (locked.size === 0) return locked;
   const unlocked = await select(session, {
     sql: (columns) =>
-      sql`
+      escapedSql`
       select ${columns}
       from ${listedDeliveries(tables, "delivery", ids)}
       for share of delivery skip locked`,

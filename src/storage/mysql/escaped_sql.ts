@@ -1,6 +1,7 @@
 /**
- * Builds SQL text. Values are written as literals that mean the same under every character set and SQL mode, which the
- * driver's escaping does not.
+ * Builds SQL text with its values escaped into it, unlike the tag `sql` of `../sql/template.ts`, which keeps them
+ * apart. Values are written as literals that mean the same under every character set and SQL mode, which the driver's
+ * escaping does not.
  */
 import { Buffer } from "node:buffer";
 import { isInstance } from "../../util/realm.ts";
@@ -33,7 +34,7 @@ export type SqlValue =
 const PLAIN_TEXT = /^[\w .#-]*$/;
 
 /** Escapes each value of a template. Drops an opening line break, so that a statement starts with its keyword. */
-export function sql(parts: TemplateStringsArray, ...values: readonly SqlValue[]): SqlText {
+export function escapedSql(parts: TemplateStringsArray, ...values: readonly SqlValue[]): SqlText {
   let text = parts[0]!.startsWith("\n") ? parts[0]!.trimStart() : parts[0]!;
   for (let index = 0; index < values.length; index++) text += literal(values[index]) + parts[index + 1];
   return new SqlText(text);
@@ -116,10 +117,10 @@ export function when<T>(filter: T | null | undefined, condition: (filter: T) => 
  * A derived table with these rows, of which there must be at least one. `name` lists the columns, as in `listed (id)`.
  */
 export function valuesTable(name: string, rows: readonly (readonly SqlValue[])[]): SqlText {
-  return sql`(values ${rows.map((row) => sql`row(${row})`)}) ${raw(name)}`;
+  return escapedSql`(values ${rows.map((row) => escapedSql`row(${row})`)}) ${raw(name)}`;
 }
 
 /** Runs several selects, each with its own order and limit, as one statement. */
 export function unionAll(selects: readonly SqlText[]): SqlText {
-  return selects.length === 1 ? selects[0]! : joinSql(selects.map((select) => sql`(${select})`), "union all");
+  return selects.length === 1 ? selects[0]! : joinSql(selects.map((select) => escapedSql`(${select})`), "union all");
 }
