@@ -1,4 +1,8 @@
 // The types that a wrapper of `Storage` may name. They stay importable, but `@ignore` keeps them out of the API docs.
+//
+// Wrapping a storage is deprecated, although it still works. Use `aroundDelivery`, `openTelemetry()` or LogTape
+// instead; see `Storage`. These types have no deprecation tag, which could fail the lint of programs that import them.
+//
 // deno-fmt-ignore-file -- `deno doc` misses a tag on the line of an opening brace
 
 export type {

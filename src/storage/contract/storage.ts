@@ -219,12 +219,16 @@ export interface Migration {
 }
 
 /**
- * The database of an outbox, created by `postgresStorage`, `mysqlStorage` or `libsqlStorage`. `Client` is the driver's
- * transaction type.
+ * The database of an outbox, created by `postgresStorage`, `mysqlStorage`, `sqliteStorage` or `libsqlStorage`. `Client`
+ * is the driver's transaction type.
  *
- * You may call or wrap a storage. Optional members that a wrapper omits are taken from the storage whose `migrations`
- * it forwards. Third-party implementations are unsupported: the delivery guarantees depend on locking behaviour that
- * these types cannot express.
+ * You may call a storage's methods. Wrapping a storage in an object of your own is deprecated, although it still works:
+ * optional members that the wrapper omits are taken from the storage whose `migrations` it forwards. Instead, use the
+ * outbox's `aroundDelivery` to run code around deliveries, `openTelemetry()` to trace them, and the LogTape category
+ * `owed` for logs. `withOrm` is not deprecated.
+ *
+ * Third-party implementations are unsupported: the delivery guarantees depend on locking behaviour that these types
+ * cannot express.
  */
 export interface Storage<Client = unknown> {
   /** The backend's name, for messages and logs only. */
