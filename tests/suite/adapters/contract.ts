@@ -26,7 +26,7 @@ import { startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
-import { type Fixture, isOnMysql, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
+import { type Fixture, isOnMysql, ON_PG, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 import { resetOutbox } from "../../../src/testing/mod.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
@@ -54,8 +54,8 @@ const FROM_INSIDE: Record<string, (outbox: Outbox, trx: unknown, id: number) => 
 };
 
 /** The behaviour that every adapter must have, on the real ORM. */
-export function ormContract(name: OrmName): void {
-  describe(name, () => {
+export function ormContract(name: OrmName, options: { prepare?: true } = {}): void {
+  describe(options.prepare ? `${name}, with prepare: true` : name, () => {
     const isSqlite = name === "Drizzle on libSQL";
     const isPglite = name === "Drizzle on PGlite";
     const resources = new AsyncDisposableStack();
@@ -65,7 +65,7 @@ export function ormContract(name: OrmName): void {
     let notified: number[];
 
     before(async () => {
-      ({ url, orm, owed, query, clear } = await openDatabase(name, resources));
+      ({ url, orm, owed, query, clear } = await openDatabase(name, resources, options));
       const receivers = [
         receiver(Placed, "durable", async (_, ctx) => void await handler(ctx)),
         receiver(Placed, "notify", ({ id }) => void notified.push(id), { mode: "on-commit" }),
@@ -556,6 +556,19 @@ export function ormContract(name: OrmName): void {
       it("refuses an adapter that uses another connection", async () => {
         const storage = withOrm(orm.storage, { ...orm.adapter, transaction: (_, work) => orm.transaction(work) });
         await assert.rejects(storage.transaction(fail), /on another connection/);
+      });
+    }
+
+    if (ON_PG.some((one) => one === name)) {
+      it(`${options.prepare ? "prepares" : "does not prepare"} owed's statements on the ORM's connection`, async () => {
+        await deliver(async (ctx) => {
+          const { client } = await ctx.transaction();
+          const count = "select count(*) from pg_prepared_statements where statement like '%owed%.deliveries%'";
+          await orm.raw(client, `insert into orders (id) ${count}`, []);
+        });
+        const [prepared] = await orders();
+        assert.equal(Number(prepared) > 0, options.prepare === true);
+        assert.deepEqual(await statuses(), ["succeeded"]);
       });
     }
 

@@ -1,6 +1,7 @@
 import { createClient } from "@libsql/client";
 import type { PGlite } from "@electric-sql/pglite";
 import postgres from "postgres";
+import type { PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { type Fixture, isOnMysql, openOrm, type OrmName } from "./fixture.ts";
@@ -17,7 +18,11 @@ export interface OrmDatabase {
   clear(): Promise<void>;
 }
 
-export async function openDatabase(name: OrmName, resources: AsyncDisposableStack): Promise<OrmDatabase> {
+export async function openDatabase(
+  name: OrmName,
+  resources: AsyncDisposableStack,
+  options: PostgresStorageOptions = {},
+): Promise<OrmDatabase> {
   let url: string, query: OrmDatabase["query"];
   let [owed, tables] = ["owed.", ["deliveries", "history", "events"]];
   if (isOnMysql(name)) {
@@ -36,7 +41,7 @@ export async function openDatabase(name: OrmName, resources: AsyncDisposableStac
     const sql = resources.adopt(postgres(url, { max: 1 }), (sql) => sql.end());
     query = (text) => sql.unsafe(text);
   }
-  const orm = resources.adopt(await openOrm(name, url), async (orm) => void await orm.close());
+  const orm = resources.adopt(await openOrm(name, url, options), async (orm) => void await orm.close());
   await query(`create table orders (id integer primary key, details ${isOnMysql(name) ? "json" : "jsonb"})`);
   await orm.storage.migrate();
   const clear = async () => {

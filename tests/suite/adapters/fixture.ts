@@ -5,6 +5,7 @@ import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../../src/adapters/mod.ts";
 import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { installTools } from "../../../tools/install.ts";
 import { guidePrograms } from "./guide_programs.ts";
 
@@ -23,6 +24,8 @@ export const BUILT_IN = [
   "TypeORM",
 ] as const;
 export const RECIPES = ["MikroORM", "Sequelize"] as const;
+/** The ORMs whose storage is on `pg`. Only their fixtures pass options to it. */
+export const ON_PG = ["Drizzle on pg", "Kysely", "Prisma 8", "Prisma 7", "Knex", "TypeORM", ...RECIPES] as const;
 export const ON_MYSQL = ["Drizzle on mysql2", "Kysely on mysql2", "Knex on mysql2", "TypeORM on mysql2"] as const;
 export type MysqlOrmName = (typeof ON_MYSQL)[number];
 export type OrmName = (typeof BUILT_IN | typeof RECIPES)[number] | MysqlOrmName;
@@ -66,7 +69,7 @@ export function prepareOrms(): void {
   execFileSync(execPath, ["node_modules/prisma/build/index.js", "generate"], { cwd: ormsFolder, env: offline });
 }
 
-export async function openOrm(name: OrmName, url: string): Promise<Fixture> {
+export async function openOrm(name: OrmName, url: string, options: PostgresStorageOptions = {}): Promise<Fixture> {
   const { fixtures } = await import(`${ormsFolder}${isOnMysql(name) ? "mysql_" : ""}fixtures.ts`);
-  return await fixtures[name](url);
+  return await fixtures[name](url, options);
 }

@@ -11,6 +11,7 @@ import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.t
 import { waitFor } from "../../support/wait_for.ts";
 import { certifiedDatabase } from "./certified_database.ts";
 import { ormsFolder } from "./fixture.ts";
+import { WITH_ADAPTER } from "./guide_programs.ts";
 
 const SLOW = { timeout: 240_000 };
 const ORDERS = 200;
@@ -59,14 +60,14 @@ export function ormGuide(): void {
       after(() => server[Symbol.asyncDispose]());
 
       // The contract suite covers Bun.
-      for (const orm of ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm", "mikro", "sequelize"]) {
+      for (const orm of [...WITH_ADAPTER, ...WITH_ADAPTER.map((name) => `prepared_${name}`), "mikro", "sequelize"]) {
         it(`delivers exactly what ${orm} commits under load, under Deno`, SLOW, async () => {
           await using database = await certifiedDatabase(server);
           const { sql, url, config } = database;
           await sql.unsafe(TABLES);
           await postgresStorage(sql).migrate();
           // Only the programs that print a URL get one, so the others cannot fall back on it.
-          const env = ["drizzle", "prisma"].includes(orm)
+          const env = /(drizzle|prisma)$/.test(orm)
             ? { DATABASE_URL: url } as Record<string, string>
             : { DATABASE_CONFIG: JSON.stringify(config) };
           const args = [orm, String(ORDERS)];

@@ -9,7 +9,7 @@ import {
   prismaAdapter,
   typeormAdapter,
 } from "@owed/outbox/orm";
-import { postgresStorage } from "@owed/outbox/postgres";
+import { postgresStorage, type PostgresStorageOptions } from "@owed/outbox/postgres";
 import type { SQL } from "drizzle-orm";
 import type { PgTable } from "drizzle-orm/pg-core";
 import type { Storage } from "@owed/outbox";
@@ -53,7 +53,7 @@ async function drizzleOnPostgres(
   });
 }
 
-async function kyselyOn(pool: Pool, close: () => Promise<void>) {
+async function kyselyOn(pool: Pool, close: () => Promise<void>, options?: PostgresStorageOptions) {
   const { CamelCasePlugin, CompiledQuery, Kysely, ParseJSONResultsPlugin, PostgresDialect, sql } = await import(
     "kysely"
   );
@@ -61,7 +61,7 @@ async function kyselyOn(pool: Pool, close: () => Promise<void>) {
   const db = new Kysely<{ orders: { id: number } }>({ dialect: new PostgresDialect({ pool }), plugins });
   return typed({
     root: db,
-    storage: postgresStorage(pool),
+    storage: postgresStorage(pool, options),
     adapter: kyselyAdapter(db, pool),
     transaction: (work) => db.transaction().execute(work),
     // Kysely's callback transactions have no savepoint API.
@@ -79,9 +79,9 @@ async function kyselyOn(pool: Pool, close: () => Promise<void>) {
 }
 
 export const fixtures = {
-  async "Drizzle on pg"(url) {
+  async "Drizzle on pg"(url, options) {
     const db = (await import("drizzle-orm/node-postgres")).drizzle(url);
-    return drizzleOnPostgres(db, postgresStorage(db.$client), () => db.$client.end());
+    return drizzleOnPostgres(db, postgresStorage(db.$client, options), () => db.$client.end());
   },
 
   async "Drizzle on postgres.js"(url) {
@@ -123,9 +123,9 @@ export const fixtures = {
     return drizzleOnPostgres(db, postgresStorage(db.$client), close);
   },
 
-  Kysely(url) {
+  Kysely(url, options) {
     const pool = new Pool({ connectionString: url });
-    return kyselyOn(pool, () => pool.end());
+    return kyselyOn(pool, () => pool.end(), options);
   },
 
   async "Kysely on Neon"(url) {
@@ -133,14 +133,14 @@ export const fixtures = {
     return kyselyOn(pool as unknown as Pool, close);
   },
 
-  async "Prisma 8"(url) {
+  async "Prisma 8"(url, options) {
     const { default: postgres } = await import("@prisma/orm-postgres/runtime");
     const { contract } = await import("./prisma_contract.ts");
     const pool = new Pool({ connectionString: url });
     const db = postgres({ contract, pg: pool, verifyContractSignature: false });
     return typed({
       root: db,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: prismaAdapter(db, pool),
       transaction: (work) => db.transaction(work),
       nested: (trx, work) => trx.transaction(work),
@@ -154,7 +154,7 @@ export const fixtures = {
     });
   },
 
-  async "Prisma 7"(url) {
+  async "Prisma 7"(url, options) {
     const { PrismaPg } = await import("@prisma/adapter-pg");
     const { PrismaClient } = await import("./generated/prisma/client.ts");
     const pool = new Pool({ connectionString: url });
@@ -162,7 +162,7 @@ export const fixtures = {
     const prisma = new PrismaClient({ adapter: new PrismaPg(pool), transactionOptions }).$extends({ name: "extended" });
     return typed({
       root: prisma,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: prismaAdapter(prisma, pool),
       transaction: (work) => prisma.$transaction(work),
       nested: (trx, work) => trx.$transaction(work),
@@ -172,12 +172,12 @@ export const fixtures = {
     });
   },
 
-  async Knex(url) {
+  async Knex(url, options) {
     const db = (await import("knex")).default({ client: "pg", connection: url });
     const pool = new Pool({ connectionString: url });
     return typed({
       root: db,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: knexAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (trx, work) => trx.transaction(work),
@@ -187,14 +187,14 @@ export const fixtures = {
     });
   },
 
-  async TypeORM(url) {
+  async TypeORM(url, options) {
     const { DataSource } = await import("typeorm");
     const { Order } = await import("./entities.ts");
     const db = await new DataSource({ type: "postgres", url, entities: [Order] }).initialize();
     const pool = new Pool({ connectionString: url });
     return typed({
       root: db.manager,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: typeormAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (trx, work) => trx.transaction(work),
@@ -204,7 +204,7 @@ export const fixtures = {
     });
   },
 
-  async MikroORM(url) {
+  async MikroORM(url, options) {
     const { EntitySchema, MikroORM } = await import("@mikro-orm/postgresql");
     const { mikroAdapter } = await import("./generated/mikro_adapter.ts");
     const properties = { id: { type: "integer", primary: true, autoincrement: false } } as const;
@@ -213,7 +213,7 @@ export const fixtures = {
     const pool = await orm.em.getConnection().getNativeClient();
     return typed({
       root: orm.em,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: mikroAdapter(orm.em, pool),
       transaction: (work) => orm.em.fork().transactional(work),
       nested: (em, work) => em.flush().then(() => em.transactional(work)),
@@ -224,7 +224,7 @@ export const fixtures = {
     });
   },
 
-  async Sequelize(url) {
+  async Sequelize(url, options) {
     const { Sequelize } = await import("sequelize");
     const { sequelizeAdapter } = await import("./generated/sequelize_adapter.ts");
     const db = new Sequelize(url, { logging: false });
@@ -232,7 +232,7 @@ export const fixtures = {
     const pool = new Pool({ connectionString: url });
     return typed({
       root: db,
-      storage: postgresStorage(pool),
+      storage: postgresStorage(pool, options),
       adapter: sequelizeAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (transaction, work) => db.transaction({ transaction }, work),
@@ -242,4 +242,4 @@ export const fixtures = {
       close: () => Promise.all([db.close(), pool.end()]),
     });
   },
-} satisfies Record<Exclude<OrmName, MysqlOrmName>, (url: string) => Promise<unknown>>;
+} satisfies Record<Exclude<OrmName, MysqlOrmName>, (url: string, options: PostgresStorageOptions) => Promise<unknown>>;
