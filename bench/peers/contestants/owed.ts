@@ -11,6 +11,10 @@ export interface OwedVariant {
   /** Events per receiver call, handled in one transaction. */
   readonly batch?: number;
   readonly driver?: keyof typeof drivers;
+  /** The storage's option `prepare`. */
+  readonly prepare?: true;
+  /** Whether the relay's storage shares an application's pool, as with most ORMs, instead of opening its own. */
+  readonly sharesPool?: true;
   /** The folder from which owed is loaded; this repository by default. */
   readonly checkout?: URL;
 }
@@ -22,6 +26,9 @@ interface Driver {
 }
 
 type Context = Pick<Owed.DeliveryContext, "transaction">;
+
+/** As many connections as a storage opens by itself, apart from the one for LISTEN. */
+const SHARED_POOL_SIZE = 20;
 
 const drivers = {
   postgres4: async (): Promise<Driver> => postgresJs((await import("postgres4")).default),
@@ -59,7 +66,8 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
   const { createOutbox, event, fire, fireAll, receiver, runRelay } = await load<typeof Owed>(`${checkout}mod.ts`);
   const { postgresStorage } = await load<typeof OwedPostgres>(`${checkout}src/storage/postgres/mod.ts`);
   const { connect, write } = await drivers[driver]();
-  const storageAt = (url: string) => postgresStorage((options) => connect(url, options));
+  const storageOptions = variant.prepare ? { prepare: true } : {};
+  const storageAt = (url: string) => postgresStorage((options) => connect(url, options), storageOptions);
 
   /** One event type per receiver in a routed run, otherwise one for all. */
   const eventsOf = (shape: Shape) =>
@@ -120,7 +128,7 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
       const eventOf = (job: Job) => events[job.to ?? 0]!(job);
       const receivers = receiversOf(events, shape, () => undefined);
       const client = connect(url, { max });
-      const outbox = createOutbox({ storage: postgresStorage(client), receivers, settings });
+      const outbox = createOutbox({ storage: postgresStorage(client, storageOptions), receivers, settings });
       return Promise.resolve({
         fill: (jobs) => outbox.transaction((tx) => fireAll(tx, jobs.map(eventOf))),
         fire: (job) =>
@@ -138,7 +146,9 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
     openWorker(url, shape, received) {
       const { concurrency } = shape;
       const outbox = createOutbox({
-        storage: storageAt(url),
+        storage: variant.sharesPool
+          ? postgresStorage(connect(url, { max: SHARED_POOL_SIZE }), storageOptions)
+          : storageAt(url),
         receivers: receiversOf(eventsOf(shape), shape, received),
         settings: { ...shape.settings, ...settings },
       });
