@@ -1,12 +1,12 @@
 import { longestMatch } from "@optique/core/constructs";
 import { runParser as runCommandLine } from "@optique/core/facade";
-import { formatMessage, type Message, message, text } from "@optique/core/message";
+import { formatMessage, type Message } from "@optique/core/message";
 import type { Parser } from "@optique/core/parser";
 import { extractOptionNames } from "@optique/core/usage";
 import { commandNames } from "./command_names.ts";
 import { commands } from "./commands.ts";
-import { examples } from "./command.ts";
-import { exitCodeMeanings, UsageError } from "./exit_codes.ts";
+import { UsageError } from "./exit_codes.ts";
+import { formatMainHelp, type HelpLayout, isMainHelp } from "./help.ts";
 import { normalizeArguments, subcommandsIn } from "./normalize_arguments.ts";
 import { didYouMean, hasColors, widthOf } from "./output.ts";
 import { VERSION } from "../version.ts";
@@ -53,6 +53,7 @@ export function parseArguments(typed: readonly string[]): Arguments {
   const shown: string[] = [];
   const show = () => ({ shown: shown.join("\n") });
   const width = widthOf(process.stdout);
+  const layout: HelpLayout = { colors: hasColors(process.stdout), ...width !== undefined && { maxWidth: width } };
   const args = withLowercaseCommand(typed);
   const complete = withCommand(args);
   const isImplicit = complete[0] !== args[0];
@@ -70,27 +71,12 @@ export function parseArguments(typed: readonly string[]): Arguments {
   }
   const read = runCommandLine(anyCommand, "owed", line, {
     version: { value: VERSION, option: { names: ["--version"] }, onShow: show },
-    help: { option: { names: ["-h", "--help"] }, onShow: show },
+    help: {
+      option: { names: ["-h", "--help"] },
+      onShow: (_code, page) => isMainHelp(page) ? { shown: formatMainHelp(page, layout) } : show(),
+    },
     completion: { command: true, onShow: show },
-    // Listing every command's options here would push the commands off the screen.
-    usageLine: (["COMMAND", "OPTIONS", "APP"] as const)
-      .map((metavar) => ({ type: "optional", terms: [{ type: "argument", metavar }] })),
-    brief: message`Delivers the events in an application's outbox.`,
-    description: message`APP is a module that exports, as ${text("outbox")} or by default, an outbox or a function \
-that creates one from a storage. For a function, DATABASE_URL selects the database: ${text(ADDRESSES)}. \
-The default is the libSQL file owed.db in the working directory. Only that file and :memory: are migrated \
-automatically. OWED_LOG sets the log level (default: info). NO_COLOR is respected. \
-Every command accepts --env-file PATH, which loads variables from a file. \
-APP may also export an object of outboxes by name: run, migrate, check and status cover them all, and \
---outbox NAME chooses one for any command.`,
-    examples: examples(
-      ["owed ./shop/outbox.ts", "deliver until stopped; see owed run --help"],
-      ["owed migrate ./shop/outbox.ts", "before a release"],
-      ["owed status ./shop/outbox.ts", "what is owed, and for how long"],
-    ),
-    footer: message`Exit codes: ${text(exitCodeMeanings.map(([code, meaning]) => `${code} ${meaning}`).join(", "))}.`,
-    colors: hasColors(process.stdout),
-    ...(width === undefined ? {} : { maxWidth: width }),
+    ...layout,
     aboveError: "none",
     stdout: (page) => void shown.push(page),
     stderr: () => {},
@@ -151,8 +137,6 @@ function suggestionFor(error: Message, command: string | undefined, first = ""):
   }
   return first === command || first.startsWith("-") ? "" : didYouMean(first, commandNames, "the command ");
 }
-
-const ADDRESSES = "postgres://..., mysql://..., file:..., :memory:, libsql://..., http(s)://... or ws(s)://...";
 
 /** Inserts the default command, `run`, except while the shell is completing the first word. */
 function withCommand(args: readonly string[], isCompleting = false): readonly string[] {

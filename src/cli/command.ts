@@ -3,6 +3,7 @@ import { lineBreak, type Message, text } from "@optique/core/message";
 import { map } from "@optique/core/modifiers";
 import type { Parser } from "@optique/core/parser";
 import { command, type CommandOptions } from "@optique/core/primitives";
+import type { CommandName } from "./command_names.ts";
 import { type App, type AppRequest, openApp, requireMigrated } from "./open_app.ts";
 import { isTerminal, type Lines, printLines, widthOf } from "./output.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
@@ -17,7 +18,7 @@ export interface Command {
 
 /** Defines a command whose argument type is inferred from its parser. */
 export function defineCommand<Arguments extends object>(
-  name: string,
+  name: CommandName,
   parser: Parser<"sync", Arguments, unknown>,
   help: CommandOptions,
   execute: (args: Arguments) => Promise<number | void>,

@@ -25,8 +25,8 @@ import { workersCommand } from "./commands/workers.ts";
 import { unblock } from "./commands/unblock.ts";
 
 /**
- * All commands, in help order. `messages` must precede `dead` and `replay`, whose names its subcommands share: the
- * first parser wins a tie.
+ * All commands, in the order that the parser tries them. `messages` must precede `dead` and `replay`, whose names its
+ * subcommands share: the first parser wins a tie. The order of the help is in `command_names.ts`.
  */
 export const commands: readonly Command[] = [
   run,

@@ -10,7 +10,8 @@ const log = logger(["relay"]);
 
 /** The default port for probes and metrics: OWED on a phone keypad. */
 export const DEFAULT_PORT = 6933;
-const DEFAULT_HOST = "127.0.0.1";
+/** The default address for probes and metrics. */
+export const DEFAULT_HOST = "127.0.0.1";
 
 /** The HTTP options of `owed run`. */
 export interface HttpArguments {

@@ -20,7 +20,7 @@ const parser = object({
 
 /** `owed check [APP]`. */
 export const check: Command = defineCommand("check", parser, {
-  brief: message`Diagnose problems in the declarations, database and running processes.`,
+  brief: message`Diagnose problems in the declarations, database and processes.`,
   description: message`Checks for undeliverable or unclaimed deliveries, missing migrations and indexes, blocked \
 vacuuming, broken LISTEN, clock skew, and processes with different receivers. Read-only. Exits with 3 on errors or \
 warnings.`,

@@ -19,7 +19,7 @@ const parser = object({
 
 /** `owed failed [APP]`. */
 export const failed: Command = defineCommand("failed", parser, {
-  brief: message`Show failed deliveries, which await a retry, by receiver and error.`,
+  brief: message`Show deliveries that await a retry, by receiver and error.`,
   description: message`Groups owed deliveries whose last attempt failed, and shows each group's next retry. Prints a \
 table on a terminal, JSON otherwise.`,
   footer: exampleFooter(

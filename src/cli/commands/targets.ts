@@ -36,7 +36,7 @@ const parser = object({
 
 /** `owed targets [APP]`. */
 export const targetsCommand: Command = defineCommand("targets", parser, {
-  brief: message`Show which fan-out targets are paused, suspended, failing or behind.`,
+  brief: message`Show the condition of fan-out targets, worst first.`,
   description: message`Lists fan-out targets, worst first, with exact counts. A target whose deliveries all \
 succeeded is listed only while it is paused or suspended. A table on a terminal, JSON elsewhere.`,
   footer: exampleFooter(

@@ -23,8 +23,8 @@ it("each command's help lists its exit codes or options", async () => {
     relay(["status", "--help"]),
   ]);
   assert.match(all.stdout, /migrate.*\n[\s\S]*status[\s\S]*DATABASE_URL|DATABASE_URL[\s\S]*migrate/);
-  const codes = exitCodeMeanings.map(([code, meaning]) => `${code} ${meaning}`).join(", ");
-  assert.ok(all.stdout.includes(`Exit codes: ${codes}.`), all.stdout);
+  const codes = exitCodeMeanings.map(([code, meaning]) => `${code} ${meaning}`).join("\n ");
+  assert.ok(all.stdout.replaceAll(/ +/g, " ").includes(`Exit codes:\n ${codes}\n`), all.stdout);
   const flags = ["once", "limit", "worker-id", "batch-size", "passes", "concurrency", "grace", "lane", "all-lanes"];
   for (const flag of flags.map((name) => `--${name}`)) {
     assert.ok(run.stdout.includes(`\n  ${flag}`), `${flag} is explained`);
