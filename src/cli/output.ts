@@ -1,5 +1,6 @@
 import process from "node:process";
 import { findSimilar } from "@optique/core/suggestion";
+import { formatAge } from "../util/duration.ts";
 import { escapeControls } from "../util/escape.ts";
 
 /** One line or several. A line feed inside a line is data, and is escaped. */
@@ -34,18 +35,6 @@ export function printVerbatimNotice(text: string): void {
 
 function textOf(lines: Lines): string {
   return [lines].flat().map(escapeControls).join("\n");
-}
-
-/** Formats a duration in its two largest units: `3 d 4 h`, `12 s`. */
-export function formatAge(seconds: number): string {
-  const units = [["d", 86_400], ["h", 3600], ["min", 60], ["s", 1]] as const;
-  let rest = Math.max(0, Math.round(seconds));
-  const parts = units.flatMap(([name, size]) => {
-    const count = Math.floor(rest / size);
-    rest -= count * size;
-    return count > 0 ? [`${count} ${name}`] : [];
-  });
-  return parts.slice(0, 2).join(" ") || "0 s";
 }
 
 /** Formats the time since `date`. `now` is in milliseconds since 1970. */

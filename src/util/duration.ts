@@ -131,3 +131,15 @@ export function durationFromText(text: string): Duration | undefined {
   const total = millisecondsOf(duration, "the duration");
   return total > 0 && total <= CENTURY_MS ? duration : undefined;
 }
+
+/** Formats a duration in its two largest units: `3 d 4 h`, `12 s`. */
+export function formatAge(seconds: number): string {
+  const units = [["d", 86_400], ["h", 3600], ["min", 60], ["s", 1]] as const;
+  let rest = Math.max(0, Math.round(seconds));
+  const parts = units.flatMap(([name, size]) => {
+    const count = Math.floor(rest / size);
+    rest -= count * size;
+    return count > 0 ? [`${count} ${name}`] : [];
+  });
+  return parts.slice(0, 2).join(" ") || "0 s";
+}

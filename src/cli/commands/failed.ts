@@ -5,10 +5,11 @@ import { failedDeliveries, type FailedGroup } from "../../operations/inspect/fai
 import { appArgument, definedOptions, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
-import { errorLineOf, formatAge } from "../output.ts";
+import { errorLineOf } from "../output.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
+import { formatAge } from "../../util/duration.ts";
 
 const parser = object({
   app: appArgument(),

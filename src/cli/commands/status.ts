@@ -7,8 +7,8 @@ import { appArgument, jsonOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { reportOnEach } from "../each_outbox.ts";
 import { requireMigrated } from "../open_app.ts";
-import { formatAge } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { formatAge } from "../../util/duration.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 import { requote } from "../../util/requote.ts";
 

@@ -5,8 +5,9 @@ import { type ListedWorker, listWorkers } from "../../operations/monitor/workers
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { appArgument, jsonOption } from "../options.ts";
-import { formatAge, printNotice } from "../output.ts";
+import { printNotice } from "../output.ts";
 import { formatTable } from "../table.ts";
+import { formatAge } from "../../util/duration.ts";
 
 const parser = object({ app: appArgument(), json: jsonOption() });
 

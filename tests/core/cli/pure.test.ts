@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { textOf } from "../../../src/cli/commands/status.ts";
 import { isDriverCrash } from "../../../src/cli/crashes.ts";
 
-import { formatAge } from "../../../src/cli/output.ts";
+import { formatAge } from "../../../src/util/duration.ts";
 import { redactSecrets, withoutSecrets } from "../../../src/cli/secrets.ts";
 import { onStop } from "../../../src/relay/signals.ts";
 
