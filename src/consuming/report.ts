@@ -1,5 +1,6 @@
 import { errorClass, withCause } from "../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
+import { describeDuration } from "../util/duration.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/contract/inbox.ts";
@@ -62,7 +63,7 @@ export function reportUnprocessed(
     : "failed to handle message {message} of {topic} on attempt {attempt} ({error})";
   const isUndecodable = settlement.kind === "dead" && settlement.reason === "mismatched";
   const cause = isUndecodable ? `: ${describeDecodeFailure(details.error)}` : "";
-  const when = waitMs === undefined ? "later" : "in {retrySeconds} s";
+  const when = waitMs === undefined ? "later" : "in {duration}";
   const next = outcome === "dead"
     ? IS_DEAD
     : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
@@ -78,7 +79,7 @@ export function reportUnprocessed(
       ...because !== undefined && { because },
       ...error !== undefined && { error },
       ...attempt !== undefined && { attempt },
-      ...waitMs !== undefined && { retrySeconds: roundedSeconds(waitMs) },
+      ...waitMs !== undefined && { retrySeconds: roundedSeconds(waitMs), duration: describeDuration(waitMs) },
       ...(outcome === "dead" || failure) && { hint: hintFor(consumer, outcome, messageId) },
     },
     thrown: failure?.error,
@@ -122,8 +123,9 @@ export async function callOnDead(
       },
     );
   if (await completesWithin(hook, timeoutMs)) return;
-  log.error("onDead of consumer {consumer} is still running after {timeout} ms; continuing without it", {
+  log.error("onDead of consumer {consumer} is still running after {duration}; continuing without it", {
     consumer: consumer.name,
     timeout: timeoutMs,
+    duration: describeDuration(timeoutMs!),
   });
 }

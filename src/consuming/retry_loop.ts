@@ -1,3 +1,4 @@
+import { describeDuration } from "../util/duration.ts";
 import { logger } from "../util/log.ts";
 import { isCrashSuspect, SUSPECT_HINT, SUSPECT_WARNING } from "../retry/crash_suspect.ts";
 import type { ClaimedMessage } from "../storage/contract/inbox.ts";
@@ -76,10 +77,11 @@ export class RetryLoop {
       } catch (error) {
         this.claimError = error;
         waitMs = Math.min(Math.max(settings.pollMs, waitMs * 2), MAX_BACKOFF_MS);
-        logStorageFailure("consumer {consumer} could not claim messages ({error}); trying again in {wait} ms", {
+        logStorageFailure("consumer {consumer} could not claim messages ({error}); trying again in {duration}", {
           consumer: name,
           error,
           wait: waitMs,
+          duration: describeDuration(waitMs),
         });
         await clock.sleep(waitMs, signal);
       }

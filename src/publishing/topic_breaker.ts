@@ -1,5 +1,6 @@
 import { TopicUnavailable } from "../errors.ts";
 import { isThrown } from "../retry/control_errors.ts";
+import { describeDuration } from "../util/duration.ts";
 import { logger } from "../util/log.ts";
 
 const log = logger(["publishing"]);
@@ -69,11 +70,12 @@ export class TopicBreaker {
     const isRepeat = previous !== undefined && previous.recoveredAt === undefined;
     const waitMs = isRepeat ? Math.min(previous.waitMs * 2, MAX_WAIT_MS) : MIN_WAIT_MS;
     this.#suspensions.set(topic, { error, waitMs, until: this.#now() + waitMs, maxInFlight: 1, inFlight: 0 });
-    log.warn("topic {topic} of publisher {receiver} is unavailable ({error}); suspending it for {seconds} s", {
+    log.warn("topic {topic} of publisher {receiver} is unavailable ({error}); suspending it for {duration}", {
       topic,
       receiver: this.#receiver,
       error: error.message,
       seconds: waitMs / 1000,
+      duration: describeDuration(waitMs),
     });
   }
 }

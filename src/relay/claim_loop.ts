@@ -14,6 +14,7 @@ import { clampedConcurrency } from "../delivery/concurrency.ts";
 import { upkeepOf } from "../maintenance/tasks.ts";
 import type { DatabaseFault } from "../storage/contract/operations.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
+import { describeDuration } from "../util/duration.ts";
 import { realSleep } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
@@ -269,9 +270,13 @@ export class ClaimLoop {
     void this.#core.clock.sleep(SATURATION_WARNING_MS, waited.signal).then(() => {
       if (waited.signal.aborted || signal.aborted) return;
       log.warn(
-        "no delivery could start for {seconds} seconds; running: {receivers}. Give these a shorter timeout, or their own " +
+        "no delivery could start for {duration}; running: {receivers}. Give these a shorter timeout, or their own " +
           "lane and relay",
-        { seconds: SATURATION_WARNING_MS / 1000, receivers: summarizeByReceiver(scheduler.running) },
+        {
+          seconds: SATURATION_WARNING_MS / 1000,
+          duration: describeDuration(SATURATION_WARNING_MS),
+          receivers: summarizeByReceiver(scheduler.running),
+        },
       );
     });
     runner.batches.close();

@@ -9,6 +9,7 @@ import {
   type UntakenTask,
   type WaitReason,
 } from "../operations/monitor/workers.ts";
+import { describeDuration } from "../util/duration.ts";
 import type { Instant } from "../util/instant.ts";
 import { errorType, logger } from "../util/log.ts";
 import { Cooldown } from "../util/cooldown.ts";
@@ -287,12 +288,13 @@ export class StallMonitor {
       if (reason === "stalled" || reason === "suspended" || forMs < LONG_WAIT_MS) continue;
       warnOnce(this, reason, receiver, () => {
         log.warn(
-          `receiver {receiver} has a due delivery that has not started for {seconds} seconds: it is {why}. ${
+          `receiver {receiver} has a due delivery that has not started for {duration}: it is {why}. ${
             remedyFor(reason)
           }`,
           {
             receiver,
             seconds: Math.round(forMs / 1000),
+            duration: describeDuration(forMs),
             why: describeWait(reason, report),
           },
         );
@@ -315,9 +317,10 @@ export class StallMonitor {
       if (stalled.has(receiver)) continue;
       stalled.add(receiver);
       log.warn(
-        "receiver {receiver} is stalled: it has due deliveries and slots are free, but none has started for {seconds} " +
-          "seconds. Look for failed claims, slow writes and locked rows; otherwise restart the relay and report a bug",
-        { receiver, seconds: Math.round(forMs / 1000) },
+        "receiver {receiver} is stalled: it has due deliveries and slots are free, but none has started for " +
+          "{duration}. Look for failed claims, slow writes and locked rows; otherwise restart the relay and report " +
+          "a bug",
+        { receiver, seconds: Math.round(forMs / 1000), duration: describeDuration(forMs) },
       );
     }
   }

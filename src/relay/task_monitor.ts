@@ -2,6 +2,7 @@ import type { Core } from "../core.ts";
 import { isUntaken, oldestQueuedTask, TASK_WORKER_HINT } from "../operations/inspect/queued_tasks.ts";
 import type { UntakenTask } from "../operations/monitor/workers.ts";
 import type { DeliveryRecord } from "../storage/contract/records.ts";
+import { describeDuration } from "../util/duration.ts";
 import { logger } from "../util/log.ts";
 import { forgetWarning, warnOnce } from "../util/once.ts";
 
@@ -34,10 +35,11 @@ export class TaskMonitor {
       untaken.push({ receiverKey, forMs });
       warnOnce(this, "untaken", receiverKey, () => {
         log.warn(
-          `no task worker has taken a delivery of receiver {receiver} for {seconds} seconds. ${TASK_WORKER_HINT}`,
+          `no task worker has taken a delivery of receiver {receiver} for {duration}. ${TASK_WORKER_HINT}`,
           {
             receiver: receiverKey,
             seconds: Math.round(forMs / 1000),
+            duration: describeDuration(forMs),
           },
         );
       });

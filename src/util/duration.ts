@@ -143,3 +143,17 @@ export function formatAge(seconds: number): string {
   });
   return parts.slice(0, 2).join(" ") || "0 s";
 }
+
+/** From this length on, a reader has no use for the seconds. */
+const WHOLE_MINUTES_FROM_MS = 10 * UNITS.minutes;
+
+/**
+ * Formats a duration for a log message: `250 ms`, `2.5 s`, `1 min 30 s`, `49 min`. Pass it as a property, beside the
+ * exact number that log queries use. Written into the template, it would keep repeats from being recognised as such.
+ */
+export function describeDuration(ms: number): string {
+  if (Math.round(ms) < UNITS.seconds) return `${Math.round(ms)} ms`;
+  const seconds = Math.round(ms / 100) / 10;
+  if (seconds < 60) return `${seconds} s`;
+  return formatAge(ms < WHOLE_MINUTES_FROM_MS ? ms / 1000 : Math.round(ms / UNITS.minutes) * 60);
+}

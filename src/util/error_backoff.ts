@@ -1,5 +1,6 @@
 import { errorType, logger, LogThrottle } from "./log.ts";
 import { owedCommand } from "./command_line.ts";
+import { describeDuration } from "./duration.ts";
 
 const log = logger(["relay"]);
 const MAX_DELAY_MS = 15_000;
@@ -30,12 +31,13 @@ export class ErrorBackoff {
     this.#waitMs = this.#waitMs === 0 ? this.#firstWaitMs : Math.min(this.#waitMs * 2, MAX_DELAY_MS);
     this.#what = what;
     const message = isPermanent
-      ? "cannot {what} until the database is repaired ({error}); run {command} to see why. Trying again in {wait} ms"
-      : "could not {what} ({error}); trying again in {wait} ms";
+      ? "cannot {what} until the database is repaired ({error}); run {command} to see why. Trying again in {duration}"
+      : "could not {what} ({error}); trying again in {duration}";
     log[this.#logThrottle.level(what, isPermanent ? "error" : "warn")](message, {
       what,
       error: errorType(error),
       wait: this.#waitMs,
+      duration: describeDuration(this.#waitMs),
       ...isPermanent && { command: owedCommand("check") },
     });
     return this.#waitMs;

@@ -1,3 +1,4 @@
+import { describeDuration } from "../../util/duration.ts";
 import { requireInteger, requireName } from "../../util/validation.ts";
 import { logger } from "../../util/log.ts";
 import { causesOf, type ClientError } from "../shared/causes.ts";
@@ -133,10 +134,12 @@ export async function declareStream(streams: NatsStreams, settings: StreamSettin
   }
   const windowMs = (config.duplicate_window ?? 0) / 1e6;
   if (duplicateWindowMs !== undefined && windowMs < duplicateWindowMs) {
-    log.warn("the stream {stream} has a duplicate window of {window} ms, less than the requested {asked} ms", {
+    log.warn("the stream {stream} has a duplicate window of {duration}, less than the requested {askedDuration}", {
       stream,
       window: windowMs,
       asked: duplicateWindowMs,
+      duration: describeDuration(windowMs),
+      askedDuration: describeDuration(duplicateWindowMs),
     });
   }
 }

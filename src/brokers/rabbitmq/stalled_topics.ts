@@ -1,3 +1,4 @@
+import { describeDuration } from "../../util/duration.ts";
 import { logger } from "../../util/log.ts";
 import { timeouts } from "../shared/timeouts.ts";
 
@@ -31,10 +32,11 @@ export class StalledTopics {
     this.#unconfirmed.set(topic, state);
     if (now - state.since < timeouts.silenceMs) return false;
     if (!state.isLogged) {
+      const forMs = now - state.since;
       log.warn(
-        "{broker} answers, but has confirmed no message of topic {topic} for {seconds} s. A queue may have lost the " +
+        "{broker} answers, but has confirmed no message of topic {topic} for {duration}. A queue may have lost the " +
           "majority of its nodes; find the missing ones with rabbitmqctl cluster_status",
-        { broker: this.#broker, topic, seconds: Math.round((now - state.since) / 1000) },
+        { broker: this.#broker, topic, seconds: Math.round(forMs / 1000), duration: describeDuration(forMs) },
       );
     }
     state.isLogged = true;

@@ -1,6 +1,7 @@
 import type { Fence } from "../../storage/contract/settlement.ts";
 import { claimKey, latestClaims } from "../../storage/sql/settle.ts";
 import type { Renewal } from "../../storage/contract/storage.ts";
+import { describeDuration } from "../../util/duration.ts";
 import { realSleep } from "../../util/clock.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { WriteOutage } from "../../util/write_outage.ts";
@@ -130,9 +131,9 @@ export class LeaseRenewer {
     for (const lease of this.#held) {
       if (late < lease.leaseMs / 2) continue;
       log.warn(
-        "the event loop was blocked for {late} ms, half of a lease: claims lapse when receivers do not yield, or " +
+        "the event loop was blocked for {duration}, half of a lease: claims lapse when receivers do not yield, or " +
           "when the process is frozen; on a serverless host, set afterCommit to the host's waitUntil",
-        { late: Math.round(late) },
+        { late: Math.round(late), duration: describeDuration(late) },
       );
       break;
     }

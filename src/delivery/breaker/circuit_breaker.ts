@@ -34,6 +34,7 @@ import {
 } from "../../retry/decide_settlement.ts";
 import { errorClass } from "../../retry/error_text.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { describeDuration } from "../../util/duration.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
 import { logger, LogThrottle } from "../../util/log.ts";
@@ -252,16 +253,18 @@ export class CircuitBreaker {
       cause: describeCause(cause ?? "unknown"),
       ...response && { response },
       seconds: Math.round(ms / 100) / 10,
+      duration: describeDuration(ms),
     };
     if (suspensions === this.#suspensions) {
       return log.warn(
-        `destination of receiver {receiver} is unavailable ({error}): ${why}; retrying in {seconds} s`,
+        `destination of receiver {receiver} is unavailable ({error}): ${why}; retrying in {duration}`,
         properties,
       );
     }
     // A target's name may be a URL or personal data, so its delivery identifies it. Thousands can be down at once.
     log[this.#logThrottle.level(receiverKey, "warn")](
-      `the target of delivery {delivery} of receiver {receiver} is unavailable ({error}): ${why}; retrying it in {seconds} s`,
+      `the target of delivery {delivery} of receiver {receiver} is unavailable ({error}): ${why}; ` +
+        "retrying it in {duration}",
       { ...properties, delivery: attempt.delivery.fence.id },
     );
   }

@@ -3,6 +3,7 @@
  * `onFailure` hook. `Completer` calls it after the write, so nothing here changes the delivery.
  */
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
+import { describeDuration } from "../../util/duration.ts";
 import { dateOf } from "../../util/instant.ts";
 import { errorType, logger, type LogThrottle } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
@@ -125,7 +126,7 @@ function logFailedAttempt(
   const isUncounted = settlement.kind === "deferredUntil";
   const next = status === "dead"
     ? describeDeath(attempt)
-    : `will be retried in {retrySeconds} s${isUncounted ? NOT_COUNTED : ""}`;
+    : `will be retried in {duration}${isUncounted ? NOT_COUNTED : ""}`;
   // The breaker logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.isSpared && isFirstTry(delivery));
@@ -140,7 +141,10 @@ function logFailedAttempt(
       maxAttempts: retry.maxAttempts,
       error: errorType(thrownBy(outcome!)),
       status,
-      ..."delayMs" in settlement && { retrySeconds: roundedSeconds(settlement.delayMs) },
+      ..."delayMs" in settlement && {
+        retrySeconds: roundedSeconds(settlement.delayMs),
+        duration: describeDuration(settlement.delayMs),
+      },
       hint: hintFor(status, names.delivery),
     },
     thrown: "failure" in settlement ? settlement.failure?.error : undefined,
@@ -176,8 +180,16 @@ function warnOfWait(
   const { receiverKey } = delivery;
   if (waitMs > maxRetryAfterMs) {
     log.warn(
-      "receiver {receiver} asked to retry delivery {delivery} after {asked} s; capped at maxRetryAfter, {most} s",
-      { receiver: receiverKey, delivery: delivery.fence.id, asked: waitMs / 1000, most: maxRetryAfterMs / 1000 },
+      "receiver {receiver} asked to retry delivery {delivery} after {askedDuration}; " +
+        "capped at maxRetryAfter, {duration}",
+      {
+        receiver: receiverKey,
+        delivery: delivery.fence.id,
+        asked: waitMs / 1000,
+        most: maxRetryAfterMs / 1000,
+        askedDuration: describeDuration(waitMs),
+        duration: describeDuration(maxRetryAfterMs),
+      },
     );
   }
   if (counts || giveUpAfterMs !== undefined) return;
@@ -219,8 +231,9 @@ async function callOnFailure(
     });
   });
   if (await completesWithin(calling, timeoutMs)) return;
-  log.error("onFailure of receiver {receiver} still runs after {timeout} ms; no longer waiting for it", {
+  log.error("onFailure of receiver {receiver} still runs after {duration}; no longer waiting for it", {
     receiver: receiverKey,
     timeout: timeoutMs,
+    duration: describeDuration(timeoutMs!),
   });
 }

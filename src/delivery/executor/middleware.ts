@@ -1,5 +1,6 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
 import { countsAsThrown } from "../../retry/handler_mistakes.ts";
+import { describeDuration } from "../../util/duration.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -53,9 +54,10 @@ export async function runMiddleware(
   const logged = returned.then((error) => error && logLateError(attempt, error.thrown));
   // Do not wait for middleware that never called next(): it may hang forever.
   if (!called || await completesWithin(logged, attempt.timeoutMs)) return;
-  log.error("aroundDelivery still runs {timeout} ms after delivery {delivery} was recorded; no longer waiting for it", {
+  log.error("aroundDelivery still runs {duration} after delivery {delivery} was recorded; no longer waiting for it", {
     delivery: attempt.delivery.fence.id,
     timeout: attempt.timeoutMs,
+    duration: describeDuration(attempt.timeoutMs!),
   });
 }
 

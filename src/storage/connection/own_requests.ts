@@ -3,6 +3,7 @@
  * owed's own requests. No handler's statement runs in them, so their failures are outages, listed or not.
  */
 import { DatabaseUnreachable } from "../../errors.ts";
+import { describeDuration } from "../../util/duration.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { beforeSending, type FailureCause } from "../../util/failure_policy.ts";
 import { errorType, logger } from "../../util/log.ts";
@@ -98,9 +99,10 @@ export class RequestWatch {
     if (blocked.get(this) === overdue) blocked.set(this, error);
     // The storage has logged what to do about a standby. It cannot ask the server if waiting commits fill its pool.
     const advice = isStandbyMissing ? "" : "; run {command} to find a locked table or a missing standby";
-    log.warn(`still waiting to {what} after {seconds} seconds ({error})${advice}`, {
+    log.warn(`still waiting to {what} after {duration} ({error})${advice}`, {
       what: this.#what,
       seconds: BLOCKED_AFTER_MS / 1000,
+      duration: describeDuration(BLOCKED_AFTER_MS),
       error: errorType(error),
       command: owedCommand("check"),
     });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import fc from "fast-check";
-import { type Duration, longDuration, millisecondsOf, positive } from "../../../src/util/duration.ts";
+import { describeDuration, type Duration, longDuration, millisecondsOf, positive } from "../../../src/util/duration.ts";
 
 const of = (duration: unknown) => millisecondsOf(duration as Duration, "the setting lease");
 
@@ -121,3 +121,20 @@ function show(value: unknown): string {
     Object.entries(value).map(([unit, amount]) => `${unit}: ${typeof amount} ${String(amount)}`).join(", ")
   } }`;
 }
+
+it("a logged duration is as precise as a reader needs", () => {
+  const texts = [
+    [0, "0 ms"],
+    [250.4, "250 ms"],
+    [999.6, "1 s"],
+    [2540, "2.5 s"],
+    [59_960, "1 min"],
+    [90_000, "1 min 30 s"],
+    [599_000, "9 min 59 s"],
+    [2_919_700, "49 min"],
+    [3_599_000, "1 h"],
+    [11_070_000, "3 h 5 min"],
+    [93_784_000, "1 d 2 h"],
+  ] as const;
+  for (const [ms, text] of texts) assert.equal(describeDuration(ms), text);
+});

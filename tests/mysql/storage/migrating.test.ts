@@ -139,6 +139,7 @@ describe("migrating, MySQL", () => {
       /another session has held a lock for 0\.3 s; let it finish, or end it, and run "owed migrate \S+" again/,
     );
     assert.match(logs.lines("warning", "storage").join(), /another session is migrating/);
+    assert.equal(logs.propertiesOf("waiting up to 300 ms").timeoutSeconds, 0.3);
     assert.equal((await migratorOn(database.pool, { prefix: "other_" }).apply()).length, mysqlMigrations("").length);
     assert.equal((await migratorOn(other.pool).apply()).length, mysqlMigrations("").length);
   });

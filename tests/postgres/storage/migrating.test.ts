@@ -43,6 +43,7 @@ for (const [driver, factory] of Object.entries(factories)) {
           return true;
         });
         assert.match(logs.lines("warning", "storage").join("\n"), /waiting for another session that migrates schema/);
+        assert.equal(logs.propertiesOf("for 300 ms at most").patience, 0.3);
       } finally {
         done.resolve();
         await holder;

@@ -402,6 +402,12 @@ export const failureCases: Cases = {
     }
   },
 
+  "logs a long delay in minutes, and keeps its seconds as a property": async (given) => {
+    const consumer = billing(given, failing(new RetryAfter({ seconds: 2919.7 })));
+    assert.equal(await receiveMessage(consumer, message()), "parked");
+    assert.equal(given.logs.propertiesOf("will be retried in 49 min").retrySeconds, 2919.7);
+  },
+
   "errors of onDead are logged, and the message stays dead": async (given) => {
     const consumer = billing(given, failing(new PermanentFailure("gone")), {
       onDead: failing(new Error("the pager is out")),

@@ -270,6 +270,8 @@ export const runningCases: Cases = {
     const away = given.changed({ inbox });
     await using _ = await start(billing(given, noting(given), { storage: away, settings: quick }), source);
     await waitFor(() => given.logs.everything.includes("could not claim messages"), { what: "the outage" });
+    const { wait, duration } = given.logs.propertiesOf("could not claim messages");
+    assert.equal(duration, `${wait} ms`);
     isAway = false;
     await waitFor(async () => (await given.notes()).length === 1, { what: "the parked message" });
     assert.match(given.logs.everything, /can claim messages again/);

@@ -115,7 +115,7 @@ export function failureSuite<S extends Site>({ setups, outages, timeouts = {} }:
       if (isServerWide) await running.at(-1);
     }
     await Promise.all(running);
-    const warnings = [...logs.lines("warning"), ...logs.lines("error")].map((line) => line.replace(/\d+ ms/, ""));
+    const warnings = [...logs.lines("warning"), ...logs.lines("error")].map((line) => line.replace(/[\d.]+ m?s\b/, ""));
     if (errors.length > 0) assert.fail([...errors, ...new Set(warnings)].join("\n"));
   }
 

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { configure, type LogRecord } from "@logtape/logtape";
 
 /** What the library logged. */
@@ -17,7 +18,14 @@ export class Logs {
       .filter((record) => ["warning", "error"].includes(record.level))
       .filter((record) => category === undefined || record.category[1] === category)
       .map(({ level, message }) => `${level}: ${message.map(String).join("")}`)
-      .map((line) => line.replace(/retried in [\d.]+ s/, "retried in N s"));
+      .map((line) => line.replace(/retried in( [\d.]+ (ms|s|min|h|d)\b)+/, "retried in N s"));
+  }
+
+  /** The properties of the first record whose message includes this text. */
+  propertiesOf(text: string): LogRecord["properties"] {
+    const record = this.records.find(({ message }) => message.map(String).join("").includes(text));
+    assert.ok(record, `Nothing was logged with "${text}"`);
+    return record.properties;
   }
 
   /** Everything that any sink could print. */

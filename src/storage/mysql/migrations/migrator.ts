@@ -2,6 +2,7 @@
  * Applies migrations. DDL commits by itself, so a migration is a series of atomic statements that are safe to repeat,
  * and is recorded after the last. A migration that was interrupted runs again from its start.
  */
+import { describeDuration } from "../../../util/duration.ts";
 import { logger } from "../../../util/log.ts";
 import {
   type AppliedMigration,
@@ -111,9 +112,10 @@ export class MysqlMigrator {
       return isGranted;
     };
     if (await tryLock(0)) return;
-    log.warn("another session is migrating {address}; waiting up to {timeoutSeconds} s for its lock", {
+    log.warn("another session is migrating {address}; waiting up to {duration} for its lock", {
       address: this.#connections.address,
       timeoutSeconds: this.#lockTimeoutMs / 1000,
+      duration: describeDuration(this.#lockTimeoutMs),
     });
     const until = performance.now() + this.#lockTimeoutMs;
     while (!await tryLock(LOCK_ATTEMPT_SECONDS)) {

@@ -1,4 +1,5 @@
 import { MigrationsDiffer } from "../../../errors.ts";
+import { describeDuration } from "../../../util/duration.ts";
 import { logger } from "../../../util/log.ts";
 import { MIGRATION_DEADLINE_MS, withDeadline } from "../../connection/deadline.ts";
 import {
@@ -149,10 +150,11 @@ export class Migrator {
     const [attempt] = await query(run, TRY_MIGRATION_LOCK, { lockKey });
     if (attempt?.isAcquired) return;
     log[isFirstAttempt ? "warn" : "debug"](
-      'waiting for another session that migrates schema "{schema}", for {patience} s at most',
+      'waiting for another session that migrates schema "{schema}", for {duration} at most',
       {
         schema: this.schema,
         patience: this.lockTimeoutMs / 1000,
+        duration: describeDuration(this.lockTimeoutMs),
       },
     );
     const lock = query(run, WAIT_FOR_MIGRATION_LOCK, { lockKey });

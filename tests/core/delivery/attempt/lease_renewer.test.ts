@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { LeaseRenewer } from "../../../../src/delivery/attempt/lease_renewer.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
 import type { Renewal } from "../../../../src/storage/contract/storage.ts";
+import { describeDuration } from "../../../../src/util/duration.ts";
 import { WriteOutage } from "../../../../src/util/write_outage.ts";
 import { attemptOf, coreOf } from "../given.ts";
 import { recordLogs } from "../../../suite/outbox/logs.ts";
@@ -340,6 +341,8 @@ describe("leases", () => {
     time.block(60_000);
     await time.pass(1);
     assert.equal(warnings().length, 1);
+    const { late, duration } = logs.propertiesOf("event loop was blocked");
+    assert.equal(duration, describeDuration(late as number));
     leases.close();
   });
 

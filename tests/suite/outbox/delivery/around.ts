@@ -415,6 +415,7 @@ export const aroundCases: Cases = {
     const stock = onOrder("stock", () => {}, { timeout: { milliseconds: 50 } });
     assert.deepEqual(await deliver(given, hook, stock), { succeeded: 1 });
     assert.match(given.logs.lines("error").join(), /aroundDelivery still runs 50 ms after delivery \d+ was recorded/);
+    assert.equal(given.logs.propertiesOf("aroundDelivery still runs").timeout, 50);
   },
 
   "a receiver that times out inside rejects next with the timeout": async (given) => {

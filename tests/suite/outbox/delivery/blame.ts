@@ -107,6 +107,7 @@ export const blameCases: Cases = {
     assert.deepEqual(await deliverPending(given.outbox([mail])), {});
     assert.match(await (await patientHealthApp(outbox).request("/readyz")).text(), /unavailable.*locked/);
     assert.match(given.logs.everything, /still waiting to record outcomes/);
+    assert.equal(given.logs.propertiesOf("still waiting to record outcomes after 15 s").seconds, 15);
     unlocked.resolve();
     await untilDelivered(given);
     assert.equal(mails, 1);

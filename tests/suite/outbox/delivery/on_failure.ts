@@ -219,6 +219,7 @@ export const onFailureCases: Cases = {
     assert.deepEqual(given.logs.lines("error"), [
       "onFailure of receiver mail still runs after 50 ms; no longer waiting for it",
     ]);
+    assert.equal(given.logs.propertiesOf("still runs after").timeout, 50);
   },
 
   "a worker that lost its claim does not call it": async (given) => {

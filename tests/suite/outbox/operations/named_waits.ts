@@ -24,6 +24,7 @@ import { message } from "../../consuming/samples.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";
+import { formatAge } from "../../../../src/util/duration.ts";
 
 const nothing = () => {};
 const refuse = () => Promise.reject(new PermanentFailure("refused"));
@@ -182,6 +183,8 @@ export const namedWaitCases: Cases = {
     await using _relay = await given.relay(outbox);
     await takeTime(119_000);
     assert.match(warnings(given), /^no task worker has taken a delivery of receiver encode .*$/);
+    const { seconds, duration } = given.logs.propertiesOf("no task worker");
+    assert.equal(duration, formatAge(seconds as number));
     assert.match(await check(outbox), /^W013 .*$/);
     assert.match(await page(outbox, "receiver&key=encode"), /waits for a task worker/);
   }),
@@ -256,6 +259,8 @@ export const namedWaitCases: Cases = {
       await takeTime(3_000);
     }
     assert.match(warnings(given), /receiver hooks has a due delivery .* slot/);
+    const { seconds, duration } = given.logs.propertiesOf("has a due delivery");
+    assert.equal(duration, formatAge(seconds as number));
     assert.match(await check(outbox), /^W007 info receiver "hooks" \(target "hung"\).*$/);
   }),
 

@@ -222,6 +222,10 @@ export const publishingCases: Cases = {
     await using relay = await given.relay(outbox);
     const warnings = () => given.logs.lines("warning", "delivery").filter((line) => /is unavailable/.test(line));
     await waitFor(() => warnings().length === 1, { what: "the first warning" });
+    const { seconds, duration } = given.logs.propertiesOf("is unavailable");
+    // The first pause is random, around a second.
+    assert.ok(typeof seconds === "number" && seconds > 0 && seconds < 2, `${seconds}`);
+    assert.match(duration as string, /^[\d.]+ m?s$/);
     // Other receivers are not held up.
     await waitFor(() => seen.length === 10, { what: "the others" });
     await waitFor(async () => (await given.outcomes()).every((one) => !one.includes("claimed")), {

@@ -109,7 +109,8 @@ export const relayCases: Cases = {
         return given.logs.lines("warning").some((one) => one.includes(line));
       }, { what: `the line "${line}"` });
     };
-    await told("no delivery could start for 30 seconds; running: slow (1)");
+    await told("no delivery could start for 30 s; running: slow (1)");
+    assert.equal(given.logs.propertiesOf("no delivery could start").seconds, 30);
     const stopped = relay.stop();
     await told("shutdown is waiting for unfinished deliveries: slow (1)");
     gate.resolve();
@@ -168,6 +169,7 @@ export const relayCases: Cases = {
     await using _relay = await given.relay(outbox);
     await waitFor(() => ran.length === 1, { what: "the delivery" });
     assert.match(given.logs.lines("warning", "relay").join("\n"), /could not claim \(Error\); trying again in 20 ms/);
+    assert.equal(given.logs.propertiesOf("trying again in 20 ms").wait, 20);
     assert.ok(!given.logs.everything.includes("secret"));
   },
 

@@ -22,6 +22,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
+import { formatAge } from "../../../../src/util/duration.ts";
 
 const Keyed = event<{ orderId: number }>("keyed", { key: ({ orderId }) => String(orderId) });
 const onOrder = (key: string, handler: () => unknown = nothing, options: ReceiverOptions = {}) =>
@@ -109,6 +110,8 @@ export const stallCases: Cases = {
     await relay.beat(2);
     assert.match(await relay.check(), /^W006 warning receiver "mail" .* 60 seconds in relay a: stalled.*$/);
     assert.match(given.logs.lines("warning", "relay").join("\n"), /^receiver mail is stalled.*$/);
+    const { seconds, duration } = given.logs.propertiesOf("is stalled");
+    assert.equal(duration, formatAge(seconds as number));
     assert.match(await metrics(), /owed_relay_stalled\{receiver="mail"\} 1/);
     await relay.startOne();
     await relay.beat(1);

@@ -176,10 +176,19 @@ export const thrownCases: Cases = {
     assert.equal(await waitAt(given, outbox, later({ minutes: 1 })), 86_400_000);
     const { id } = await given.row();
     assert.deepEqual(given.logs.lines("warning"), [
-      `receiver partner asked to retry delivery ${id} after 172800 s; capped at maxRetryAfter, 86400 s`,
+      `receiver partner asked to retry delivery ${id} after 2 d; capped at maxRetryAfter, 1 d`,
       `receiver partner failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
-      `delivery ${id} will be retried in 86400 s`,
+      `delivery ${id} will be retried in 1 d`,
     ]);
+    const { asked: askedSeconds, most } = given.logs.propertiesOf("capped at");
+    assert.deepEqual([askedSeconds, most], [172_800, 86_400]);
+  },
+
+  "logs a long delay in minutes, and keeps its seconds as a property": async (given) => {
+    const outbox = given.outbox([failing("partner", {}, asked({ seconds: 2919.7 }))]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    assert.equal(given.logs.propertiesOf("will be retried in 49 min").retrySeconds, 2919.7);
   },
 
   "accepts exactly the maximum delay without a warning": async (given) => {
@@ -202,7 +211,7 @@ export const thrownCases: Cases = {
     await deliverPending(outbox, { now });
     const waits = (await given.rows()).map(({ availableAt }) => Number(availableAt) / 1000 - now.getTime());
     assert.deepEqual(waits, [3_600_000, 7_200_000]);
-    assert.match(given.logs.lines("warning").join("\n"), /receiver other asked .* after 10800 s; capped at .* 7200 s/);
+    assert.match(given.logs.lines("warning").join("\n"), /receiver other asked .* after 3 h; capped at .* 2 h/);
   },
 
   ...Object.fromEntries(

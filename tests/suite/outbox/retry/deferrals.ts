@@ -135,7 +135,7 @@ export const deferralCases: Cases = {
     await given.fire(outbox, order());
     await drawn(0, () => deliverPending(outbox));
     assert.equal(await waitOf(given, clock), 86_400_000);
-    assert.match(given.logs.lines("warning")[0]!, /asked to retry .* after 259200 s; capped at maxRetryAfter, 86400 s/);
+    assert.match(given.logs.lines("warning")[0]!, /asked to retry .* after 3 d; capped at maxRetryAfter, 1 d/);
   },
 
   "rolls back the receiver's transaction": async (given) => {
