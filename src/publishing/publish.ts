@@ -89,23 +89,34 @@ export interface PublishOptions<Payload = any> extends
   readonly targets?: TargetsFunction<Payload>;
 }
 
-const PUBLISHER_OPTIONS = ["receiverKey", "topic", "key", "ordered", "format", "source", "batch", "alsoAs"];
-const RECEIVER_OPTIONS = [
-  "maxAttempts",
-  "backoff",
-  "lease",
-  "timeout",
-  "lane",
-  "concurrency",
-  "globalConcurrency",
-  "rateLimit",
-  "eager",
-  "onDead",
-  "giveUpAfter",
-  "onFailure",
-  "targets",
-  "perTarget",
-];
+/** A receiver's options pass through unchanged, except two that `publish` interprets itself. */
+type Reader<Name> = Name extends Exclude<keyof ReceiverOptions, "ordered" | "batch"> ? "receiver" : "publisher";
+
+/** Who reads each option. The type follows from `PublishOptions`, so a missing or extra option does not compile. */
+const OPTIONS: { readonly [Name in keyof PublishOptions]-?: Reader<Name> } = {
+  receiverKey: "publisher",
+  topic: "publisher",
+  key: "publisher",
+  ordered: "publisher",
+  format: "publisher",
+  source: "publisher",
+  batch: "publisher",
+  alsoAs: "publisher",
+  maxAttempts: "receiver",
+  backoff: "receiver",
+  lease: "receiver",
+  timeout: "receiver",
+  lane: "receiver",
+  concurrency: "receiver",
+  globalConcurrency: "receiver",
+  rateLimit: "receiver",
+  eager: "receiver",
+  onDead: "receiver",
+  giveUpAfter: "receiver",
+  onFailure: "receiver",
+  targets: "receiver",
+  perTarget: "receiver",
+};
 const FORMATS: readonly EnvelopeFormat[] = ["envelope", "cloudevents", "cloudevents-binary"];
 
 /**
@@ -163,7 +174,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
   const { giveUpAfter = defaults.giveUpAfter, maxAttempts = defaults.maxAttempts } = options;
   requireName(receiverKey, "declare a publisher", "its receiverKey");
   const what = `publisher "${receiverKey}"`;
-  rejectUnknownOptions(options, [...PUBLISHER_OPTIONS, ...RECEIVER_OPTIONS], `declare ${what}`);
+  rejectUnknownOptions(options, Object.keys(OPTIONS), `declare ${what}`);
   requireInteger(batch, 1, 10_000, `batch of ${what}`);
   if (!FORMATS.includes(format)) {
     throw new TypeError(`Cannot declare ${what}: format must be one of "${FORMATS.join('", "')}", got ${show(format)}`);
@@ -181,7 +192,9 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
   const alsoAs = options.alsoAs === undefined ? [] : validateAlsoAs(what, options.alsoAs, named, topic);
 
   const { ordered = targets === undefined && mayHaveKey(subscribed) } = options;
-  const shared = Object.fromEntries(Object.entries(options).filter(([name]) => RECEIVER_OPTIONS.includes(name)));
+  const shared = Object.fromEntries(
+    Object.entries(options).filter(([name]) => OPTIONS[name as keyof PublishOptions] === "receiver"),
+  );
   const publishes: Publishing = {
     broker: broker.name,
     atOnce: batch,
