@@ -52,7 +52,10 @@ export interface CreateOutboxOptions<Client = unknown> {
    */
   readonly name?: string | undefined;
   // The extra member only puts the remedy into the compiler's error. Unlike a union, this type can be extended.
-  /** The database: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`, or one of them in `withOrm`. */
+  /**
+   * The database: `postgresStorage(...)`, `mysqlStorage(...)`, `libsqlStorage(...)` or `sqliteStorage(...)`, or one of
+   * them in `withOrm`.
+   */
   readonly storage: Storage<Client> & { "for an ORM's transactions, pass withOrm(storage, adapter)"?: never };
   /** All receivers. Use the same list in the firing process and in the relay. */
   readonly receivers: readonly Receiver<Client>[];
@@ -106,7 +109,8 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   if (name !== undefined) requireOutboxName(name);
   if (typeof options.storage?.claim !== "function") {
     throw new TypeError(
-      "Cannot build the outbox: storage must be what postgresStorage(), mysqlStorage() or libsqlStorage() returned",
+      "Cannot build the outbox: storage must be what postgresStorage(), mysqlStorage(), libsqlStorage() or " +
+        "sqliteStorage() returned",
     );
   }
   const storage = completeStorage(options.storage);

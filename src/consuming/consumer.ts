@@ -130,7 +130,8 @@ export function consumer<Client = unknown>(name: string, options: ConsumerOption
   if (settings !== undefined) rejectUnusedSettings(name, settings);
   if (storage !== undefined && typeof storage?.inbox?.begin !== "function") {
     throw new TypeError(
-      `Cannot make consumer "${name}": storage must be what postgresStorage(), mysqlStorage() or libsqlStorage() returned`,
+      `Cannot make consumer "${name}": storage must be what postgresStorage(), mysqlStorage(), libsqlStorage() ` +
+        "or sqliteStorage() returned",
     );
   }
   const bound = new BoundConsumer(name, options);

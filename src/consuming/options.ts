@@ -86,7 +86,7 @@ export function rejectUnusedSettings(name: string, settings: object): void {
 
 /** Options of {@linkcode consumer}. Requires `handlers` and either `storage` or `outbox`. */
 export interface ConsumerOptions<Client = unknown> {
-  /** The database of its inbox: `postgresStorage(...)`, `mysqlStorage(...)` or `libsqlStorage(...)`. */
+  /** The database of its inbox, from `postgresStorage`, `mysqlStorage`, `libsqlStorage` or `sqliteStorage`. */
   readonly storage?: Storage<Client>;
   /** Alternative to `storage`: keeps the inbox in this outbox's database and lets handlers call `fire(ctx, ...)`. */
   readonly outbox?: Outbox<Client>;

@@ -2,7 +2,7 @@ import { durationFromText, millisecondsOf } from "./duration.ts";
 import { isDate } from "./realm.ts";
 
 /**
- * Microseconds since the Unix epoch. Storage uses this instead of `Date`, because both databases keep microseconds and
+ * Microseconds since the Unix epoch. Storage uses this instead of `Date`, because every backend keeps microseconds and
  * fences are compared at that precision.
  */
 export type Instant = bigint;
