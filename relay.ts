@@ -11,6 +11,10 @@
  * The application's module exports, as `outbox` or by default, either an outbox or a function that creates one from a
  * storage. `DATABASE_URL` selects that storage. See `owed --help`.
  *
+ * This module is only the command. The relay that it starts is `runRelay` from `@owed/outbox` (`src/relay/relay.ts`).
+ * The Hono application that serves its probes, metrics and `POST /deliver` is `createHealthApp` from
+ * `@owed/outbox/http` (`src/http/health_app.ts`). Call those two to run a relay inside your own server.
+ *
  * @module
  */
 import process from "node:process";
@@ -35,6 +39,19 @@ export interface RelayCommandOptions {
   readonly app?: Outbox | ((storage: Storage) => Outbox | Promise<Outbox>) | Readonly<Record<string, Outbox>>;
 }
 
+// From here to the relay, file by file:
+//
+//   src/cli/main.ts            parses the command line and runs one command, by default `run`
+//   src/cli/commands/run.ts    opens the application, then starts the HTTP server and the relay
+//   src/relay/relay.ts         `runRelay`: starts the relay's loops, and shuts them down
+//   src/relay/claim_loop.ts    claims the deliveries that are due
+//   src/delivery/pipeline.ts   connects the parts that run each claimed delivery and record its outcome
+//
+// And from `run` to the Hono endpoints:
+//
+//   src/cli/http.ts            chooses the address, and mounts the dashboard if asked to
+//   src/http/health_app.ts     defines the routes: /livez, /readyz, /metrics and POST /deliver
+//   src/http/serve.ts          listens on the port
 const runCommand: typeof main = /* @__PURE__ */ trackUse(main);
 
 /**
