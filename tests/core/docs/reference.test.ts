@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { extractCommandNames, extractOptionNames } from "@optique/core/usage";
-import { commandNames } from "../../../src/cli/command_names.ts";
+import { commandGroups, commandNames } from "../../../src/cli/command_names.ts";
 import { commands } from "../../../src/cli/commands.ts";
 import { exitCodeMeanings } from "../../../src/cli/exit_codes.ts";
 import { resolveSettings } from "../../../src/declaration/settings.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
 
-/** The text under a second-level heading. */
-function section(page: string, heading: string): string {
-  const text = page.split(/^## /m).find((part) => part.startsWith(`${heading}\n`));
-  assert.ok(text, `Add a section "## ${heading}"`);
+/** The text under a heading, up to the next one of that level or above. */
+function section(page: string, heading: string, level = 2): string {
+  const text = page.split(new RegExp(`^#{2,${level}} `, "m")).find((part) => part.startsWith(`${heading}\n`));
+  assert.ok(text, `Add a section "${"#".repeat(level)} ${heading}"`);
   return text;
 }
 
@@ -101,10 +101,14 @@ describe("docs/reference/errors.md", () => {
 
 describe("docs/reference/cli.md", () => {
   const page = readText("docs/reference/cli.md");
-  const flagsIn = (heading: string) => captures(section(page, heading), /`(--?[a-z-]+)/g);
+  const flagsIn = (heading: string) => captures(section(page, heading, 3), /`(--?[a-z-]+)/g);
 
-  it("has one section per command", () => {
-    assert.deepEqual(captures(page, /^## ([a-z-]+)$/gm), commandNames.toSorted());
+  it("has one section per command, grouped as in the help", () => {
+    const commandsIn = (text: string) => captures(text, /^### ([a-z-]+)$/gm);
+    assert.deepEqual(commandsIn(page), commandNames.toSorted());
+    for (const [title, names] of Object.entries(commandGroups)) {
+      assert.deepEqual(commandsIn(section(page, title)), names.toSorted());
+    }
   });
 
   for (const { name, parser } of commands) {
@@ -113,7 +117,7 @@ describe("docs/reference/cli.md", () => {
       const specific = (flags: Iterable<string>) => [...flags].filter((flag) => !common.includes(flag)).sort();
       assert.deepEqual(specific(flagsIn(name)), specific(extractOptionNames(parser.usage)));
       const subcommands = [...extractCommandNames(parser.usage)].filter((word) => word !== name);
-      assert.deepEqual(subcommands.filter((word) => !section(page, name).includes(`\`${word}\``)), []);
+      assert.deepEqual(subcommands.filter((word) => !section(page, name, 3).includes(`\`${word}\``)), []);
     });
   }
 
