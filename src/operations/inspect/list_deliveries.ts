@@ -86,7 +86,7 @@ const MAX_COUNTED_ROWS = 10_000;
 /** The longest stored error. SQLite rejects very long patterns. */
 const MAX_PATTERN_LENGTH = 2000;
 
-/** The years 1 to 9999, which both databases can compare. */
+/** The years 1 to 9999, which every database can compare. */
 const [EARLIEST, LATEST] = [-62_135_596_800_000_000n, 253_402_300_799_000_000n];
 
 /**
