@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import { isSupported } from "../../storage/contract/backend.ts";
 import type { OutcomeCount } from "../../storage/contract/samples.ts";
+import type { Status } from "../../storage/contract/states.ts";
 
 /** The periods that charts cover, each ending now. */
 export const CHART_PERIODS = {
@@ -30,7 +31,21 @@ export interface Activity {
   buckets(receiverKey?: string): Bucket[];
 }
 
-/** Counts the outcomes of one receiver, or of all. Returns null if a storage wrapper hides the query. */
+/** An `OutcomeCount` with named fields. The released storage contract returns it as a tuple. */
+interface OutcomeEntry {
+  readonly receiverKey: string;
+  readonly bucket: number;
+  readonly status: Status;
+  readonly count: number;
+  readonly totalLatencyMs: number;
+  readonly maxLatencyMs: number;
+  readonly lastMs: number;
+}
+
+/**
+ * Counts the outcomes of one receiver, or of all. No table logs them, so each stored delivery counts once, at its
+ * latest outcome. Returns null if a storage wrapper hides the query.
+ */
 export async function recentActivity(
   core: Core,
   nowMs: number,
@@ -41,23 +56,28 @@ export async function recentActivity(
   const { widthMs, count } = CHART_PERIODS[period];
   // The last interval includes the current millisecond.
   const sinceMs = nowMs + 1 - widthMs * count;
-  const rows = await core.storage.samples.outcomes(receiverKey ?? null, { sinceMs, widthMs, count });
-  const byReceiver = Map.groupBy(rows, ([key]) => key);
+  const rows = (await core.storage.samples.outcomes(receiverKey ?? null, { sinceMs, widthMs, count })).map(entryOf);
+  const byReceiver = Map.groupBy(rows, (row) => row.receiverKey);
   return {
     period,
     total: bucketOf(rows),
     buckets(key) {
-      const byIndex = Map.groupBy(key === undefined ? rows : byReceiver.get(key) ?? [], ([, index]) => index);
+      const byIndex = Map.groupBy(key === undefined ? rows : byReceiver.get(key) ?? [], (row) => row.bucket);
       return Array.from({ length: count }, (_, index) => bucketOf(byIndex.get(index) ?? []));
     },
   };
 }
 
-function bucketOf(rows: readonly OutcomeCount[]): Bucket {
+function entryOf(outcome: OutcomeCount): OutcomeEntry {
+  const [receiverKey, bucket, status, count, totalLatencyMs, maxLatencyMs, lastMs] = outcome;
+  return { receiverKey, bucket, status, count, totalLatencyMs, maxLatencyMs, lastMs };
+}
+
+function bucketOf(rows: readonly OutcomeEntry[]): Bucket {
   const counts = { succeeded: 0, failed: 0, dead: 0, cancelled: 0 };
   let [totalMs, maxMs] = [0, 0];
   let lastSuccessMs: number | null = null;
-  for (const [, , status, count, totalLatencyMs, maxLatencyMs, lastMs] of rows) {
+  for (const { status, count, totalLatencyMs, maxLatencyMs, lastMs } of rows) {
     counts[status === "orphaned" ? "dead" : status as keyof typeof counts] += count;
     totalMs += totalLatencyMs;
     maxMs = Math.max(maxMs, maxLatencyMs);

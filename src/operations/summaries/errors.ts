@@ -10,6 +10,16 @@ const MAX_EXAMPLES = 20;
 
 type FailureRow = Pick<DeliverySample, "id" | "status" | "atMs" | "error"> & Pick<ErrorCounts, "owner">;
 
+/** An `ErrorCount` with named fields. The released storage contract returns it as a tuple. */
+interface ErrorEntry {
+  readonly error: string | null;
+  readonly target: string;
+  readonly count: number;
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly exampleId: string;
+}
+
 /** All deliveries or messages with the same owner, status and error fingerprint. */
 export interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
   readonly fingerprint: string;
@@ -49,7 +59,7 @@ export async function messageErrors(core: Core): Promise<ErrorGroups> {
 
 /** Counts consumers' failing and dead messages. */
 export async function countFailedMessages(core: Core): Promise<number> {
-  return countOf((await messageCounts(core)).flatMap(({ errors }) => errors));
+  return countOf((await messageCounts(core)).flatMap(({ errors }) => errors.map(entryOf)));
 }
 
 async function messageCounts({ storage: { samples } }: Core): Promise<ErrorCounts[]> {
@@ -67,17 +77,21 @@ function countRows(rows: readonly FailureRow[]): ErrorCounts[] {
   }));
 }
 
+function entryOf([error, target, count, firstMs, lastMs, exampleId]: ErrorCount): ErrorEntry {
+  return { error, target, count, firstMs, lastMs, exampleId };
+}
+
 function groupByFingerprint(counts: readonly ErrorCounts[]): ErrorGroups {
   // One text recurs for every target, and fingerprinting takes most of the time.
   const known = new Map<string | null, string>();
-  function fingerprintOnce([error]: ErrorCount): string {
+  function fingerprintOnce({ error }: ErrorEntry): string {
     let fingerprint = known.get(error);
     if (fingerprint === undefined) known.set(error, fingerprint = fingerprintOf(error));
     return fingerprint;
   }
   const all = counts.flatMap(({ owner, status, errors }) =>
     Array.from(
-      Map.groupBy(errors, fingerprintOnce),
+      Map.groupBy(errors.map(entryOf), fingerprintOnce),
       ([fingerprint, entries]) => ({ owner, status, fingerprint, count: countOf(entries), entries }),
     )
   );
@@ -93,21 +107,21 @@ function groupByFingerprint(counts: readonly ErrorCounts[]): ErrorGroups {
   };
 }
 
-function detailsOf(entries: readonly ErrorCount[]): Omit<ErrorGroup, "owner" | "status" | "fingerprint" | "count"> {
-  const latestFirst = entries.toSorted(([, , , , a], [, , , , b]) => b - a);
-  const [error, , , , lastMs] = latestFirst[0]!;
-  const byTarget = Map.groupBy(entries, ([, target]) => target);
+function detailsOf(entries: readonly ErrorEntry[]): Omit<ErrorGroup, "owner" | "status" | "fingerprint" | "count"> {
+  const latestFirst = entries.toSorted((a, b) => b.lastMs - a.lastMs);
+  const { error, lastMs } = latestFirst[0]!;
+  const byTarget = Map.groupBy(entries, ({ target }) => target);
   byTarget.delete("");
   return {
     error,
-    firstMs: entries.reduce((min, [, , , firstMs]) => Math.min(min, firstMs), lastMs),
+    firstMs: entries.reduce((min, { firstMs }) => Math.min(min, firstMs), lastMs),
     lastMs,
     targets: Array.from(byTarget, ([target, own]) => ({ target, count: countOf(own) }))
       .sort((a, b) => b.count - a.count || compareStrings(a.target, b.target)),
-    examples: latestFirst.slice(0, MAX_EXAMPLES).map(([, , , , , id]) => id),
+    examples: latestFirst.slice(0, MAX_EXAMPLES).map(({ exampleId }) => exampleId),
   };
 }
 
-function countOf(entries: readonly ErrorCount[]): number {
-  return entries.reduce((sum, [, , count]) => sum + count, 0);
+function countOf(entries: readonly ErrorEntry[]): number {
+  return entries.reduce((sum, { count }) => sum + count, 0);
 }

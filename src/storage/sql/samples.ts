@@ -22,7 +22,10 @@ interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
   readonly exampleId: string;
 }
 
-/** Implements `StorageSamples`. */
+/**
+ * Implements `StorageSamples`. Some results are tuples, because the released contract declares them so.
+ * `operations/summaries` names their fields again as it reads them.
+ */
 export function samplesOn(runner: Runner): StorageSamples {
   const db = runner.dialect;
   const on = runner.on(WHAT);

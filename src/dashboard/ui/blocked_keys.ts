@@ -1,0 +1,65 @@
+// The banners that say that an ordering key is held up, and lead to the cause.
+import { html } from "hono/html";
+import type { DeliveryDetail } from "../../operations/inspect/show_delivery.ts";
+import { causesOfBlockedKeys } from "../../operations/summaries/blocked_keys.ts";
+import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
+import { currentUrl, type PageContext } from "../request.ts";
+import { actionButton, code, type Content, deliveryLink, type Html, link } from "./components.ts";
+import { plural } from "./format.ts";
+
+/** One banner for each receiver whose deliveries wait behind a dead one. */
+export async function blockedKeyBanners({ core }: PageContext, receivers: readonly ReceiverSummary[]): Promise<Html[]> {
+  const banners: Html[] = [];
+  for (const summary of receivers) {
+    const { receiverKey, blocked } = summary;
+    if (blocked === null) continue;
+    const causes = await causesOfBlockedKeys(core, summary);
+    const named = causes.map(({ key, deadDeliveryId: id }, index) => [
+      index > 0 && ", ",
+      code(key),
+      id && [" waits behind ", deliveryLink(id, `dead delivery ${id}`)],
+    ]);
+    const text = html`<strong>${receiverKey}</strong> has ${plural(blocked.keys, "blocked key")}: ${named}.`;
+    const more = blocked.keys > causes.length && link("See more", "receiver", { key: receiverKey });
+    banners.push(html`<div class="banner bad"><p>${text}</p>${more}</div>`);
+  }
+  return banners;
+}
+
+/** Says that a delivery holds up its key, or which dead delivery holds it up. */
+export function keyHoldBanner(context: PageContext, delivery: DeliveryDetail): Content {
+  const { keyHold, receiverKey: receiver, target, status } = delivery;
+  if (keyHold === null) return null;
+  const { key } = keyHold;
+  const itsKey = [key === null ? "its key" : ["the key ", code(key)], target && ` for target ${target}`];
+  // A link and not a count, because a search by key reads every event.
+  const owed = key !== null &&
+    link("See the key's owed deliveries", "deliveries", { receiver, target: target || undefined, key, status: "owed" });
+  switch (keyHold.kind) {
+    case "blocking": {
+      const heading = html`<strong>This delivery blocks ${itsKey}.</strong>`;
+      const advice = key === null
+        ? "Later deliveries wait until you dismiss it."
+        : "Later deliveries wait until you requeue or dismiss it, or unblock the key.";
+      const unblock = key !== null &&
+        actionButton(context, "Unblock", "unblock", { receiver, key, back: currentUrl(context) });
+      return html`<div class="banner bad"><p>${heading} ${advice} ${owed}</p>${unblock}</div>`;
+    }
+    case "blocked": {
+      const cause = deliveryLink(keyHold.deadDeliveryId, `Dead delivery ${keyHold.deadDeliveryId}`);
+      return html`
+        <div class="banner bad">
+          <p>${cause} blocks ${itsKey}, so this delivery cannot run.</p>
+        </div>
+      `;
+    }
+    case "first": {
+      const text = ["This delivery is first in line for ", itsKey, ". Later deliveries wait until it ends. ", owed];
+      return html`
+        <div class="banner ${status === "failed" ? "warn" : "quiet"}">
+          <p>${text}</p>
+        </div>
+      `;
+    }
+  }
+}
