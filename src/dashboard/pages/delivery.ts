@@ -3,7 +3,8 @@ import type { ShownDelivery } from "../../operations/inspect/show.ts";
 import { showDelivery } from "../../operations/inspect/show_delivery.ts";
 import { fingerprintOf } from "../../operations/shared/fingerprint.ts";
 import { currentUrl, type Fields, type PageContext, RequestError, required } from "../request.ts";
-import { failureSteps, step } from "../ui/attempts.ts";
+import { failureSteps, payloadCard, step } from "../ui/attempts.ts";
+import { keyHoldBanner } from "../ui/blocked_keys.ts";
 import {
   actionButton,
   badge,
@@ -23,14 +24,16 @@ import type { Page } from "../ui/layout.ts";
 import { isInTaskQueue } from "../../operations/inspect/queued_tasks.ts";
 import { requote } from "../../util/requote.ts";
 
-/** One delivery with its attempts. */
+/** One delivery with its attempts, its redacted payload, and its effect on its ordering key. */
 export async function deliveryPage(context: PageContext): Promise<Page> {
   const delivery = await showDelivery(context.core, required(context.fields, "id").trim().replace(/^#/, ""));
   if (!delivery) throw new RequestError(404, "No delivery has this id. It may have been pruned.");
   const { id, eventId, event, receiverKey: receiver, target, status, lastError, owedSince, dueAt } = delivery;
   const fingerprint = fingerprintOf(lastError);
   const details = facts({
-    Event: event ? link(event.name, "event", { id: eventId }) : [code(eventId), muted(" (deleted)")],
+    Event: event
+      ? [link(event.name, "event", { id: eventId }), event.isErased && muted(" (erased)")]
+      : [code(eventId), muted(" (deleted)")],
     Key: event?.key && link(event.key, "deliveries", { key: event.key }),
     Target: target && link(target, "targets", { receiver, target }),
     "Error group": lastError && delivery.completedAt &&
@@ -38,18 +41,17 @@ export async function deliveryPage(context: PageContext): Promise<Page> {
     "Owed since": owedSince.toISOString(),
     "Scheduled for": dueAt?.toISOString(),
   });
+  const item = deliveryItem(context, delivery, { back: currentUrl(context) }, event !== null && !event.isErased);
   return {
     title: `Delivery ${id}`,
     section: "deliveries",
     kind: "live",
     subtitle: link("All deliveries of its event", "deliveries", { event: eventId }),
     body: html`
+      ${keyHoldBanner(context, delivery)}
       <div class="columns">
-        <div>${card(
-          "Attempts",
-          deliveryItem(context, delivery, { back: currentUrl(context) }, event?.isErased === false),
-        )}</div>
-        <div>${card("Details", details)}</div>
+        <div>${card("Attempts", item)}</div>
+        <div class="stack">${card("Details", details)}${payloadCard(delivery.payload, eventId)}</div>
       </div>
     `,
   };

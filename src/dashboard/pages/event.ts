@@ -2,13 +2,14 @@ import { html } from "hono/html";
 import { type EventSummary, showEvent, type ShownEvent } from "../../operations/inspect/show.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
-import { payloadText } from "../ui/attempts.ts";
+import { payloadCard } from "../ui/attempts.ts";
 import { actionButton, button, card, code, empty, facts, type Html, link, note, time } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { deliveryItem } from "./delivery.ts";
 import { consumersCard } from "./message.ts";
 
+/** Keeps the page of a large fan-out small. The list of deliveries pages through the rest. */
 const MAX_DELIVERIES = 100;
 const BY_URGENCY = ["dead", "orphaned", "failed", "claimed", "pending", "cancelled", "succeeded"];
 const ERASED = html`
@@ -36,7 +37,7 @@ export async function eventPage(context: PageContext): Promise<Page> {
   ];
   const side = [
     card("Details", eventFacts(event)),
-    card("Payload", html`<div class="padded stack">${payloadText(payload!, event.id)}</div>`),
+    payloadCard(payload!, event.id),
   ];
   return {
     title: event.name,

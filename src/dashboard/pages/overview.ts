@@ -5,6 +5,7 @@ import { summarizeReceivers, withGaps } from "../../operations/summaries/receive
 import { listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
 import { backlogStats, countLink, gapBanner, obstacleBanners, oldestAge, pauseBanners } from "../ui/backlog.ts";
+import { blockedKeyBanners } from "../ui/blocked_keys.ts";
 import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";
 import { badge, card, empty, link, table } from "../ui/components.ts";
 import { plural } from "../ui/format.ts";
@@ -70,6 +71,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       `,
       backlogStats(context, receivers),
       pauseBanners(context, receivers),
+      await blockedKeyBanners(context, receivers),
       await obstacleBanners(context, receivers),
       gaps.map(gapBanner),
       activityCharts(activity, "overview"),

@@ -13,6 +13,7 @@ import {
 import { isSupported } from "../../storage/contract/backend.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { backlogStats, gapBanner, obstacleBanners, pauseBanners } from "../ui/backlog.ts";
+import { blockedKeyBanners } from "../ui/blocked_keys.ts";
 import { activityCharts, chartPeriodOf } from "../ui/charts.ts";
 import {
   actionButton,
@@ -92,6 +93,7 @@ export async function receiverPage(context: PageContext): Promise<Page> {
     body: [
       backlogStats(context, [summary], key),
       pauseBanners(context, [summary]),
+      await blockedKeyBanners(context, [summary]),
       await obstacleBanners(context, [summary]),
       gaps.map(gapBanner),
       activityCharts(activity, "receiver", { key }),

@@ -4,7 +4,7 @@ import { type FailedAttempt, formatErrorDetail } from "../../operations/inspect/
 import type { ShownPayload } from "../../operations/inspect/shown_payload.ts";
 import { foldStack } from "../../operations/inspect/stack_frames.ts";
 import type { PageContext } from "../request.ts";
-import { code, type Content, type Html, muted, note, time, type Tone } from "./components.ts";
+import { card, code, type Content, type Html, muted, note, time, type Tone } from "./components.ts";
 import { formatDuration, plural } from "./format.ts";
 import { type CommandArgument, owedCommand } from "../../util/command_line.ts";
 
@@ -47,6 +47,11 @@ export function payloadText(payload: ShownPayload, owner: CommandArgument): Cont
     text.length > MAX_PAYLOAD_LENGTH &&
     note(["Truncated; ", code(owedCommand("show", owner, "--payload")), " prints all of it."]),
   ];
+}
+
+/** An event's payload, on its own page or on that of one of its deliveries. */
+export function payloadCard(payload: ShownPayload, eventId: string): Html {
+  return card("Payload", html`<div class="padded stack">${payloadText(payload, eventId)}</div>`);
 }
 
 function trace(id: string, text: string): Content {

@@ -8,7 +8,10 @@ import { actionButton, code, type Content, deliveryLink, type Html, link } from 
 import { plural } from "./format.ts";
 
 /** One banner for each receiver whose deliveries wait behind a dead one. */
-export async function blockedKeyBanners({ core }: PageContext, receivers: readonly ReceiverSummary[]): Promise<Html[]> {
+export async function blockedKeyBanners(
+  { core, fields }: PageContext,
+  receivers: readonly ReceiverSummary[],
+): Promise<Html[]> {
   const banners: Html[] = [];
   for (const summary of receivers) {
     const { receiverKey, blocked } = summary;
@@ -19,9 +22,10 @@ export async function blockedKeyBanners({ core }: PageContext, receivers: readon
       code(key),
       id && [" waits behind ", deliveryLink(id, `dead delivery ${id}`)],
     ]);
-    const text = html`<strong>${receiverKey}</strong> has ${plural(blocked.keys, "blocked key")}: ${named}.`;
-    const more = blocked.keys > causes.length && link("See more", "receiver", { key: receiverKey });
-    banners.push(html`<div class="banner bad"><p>${text}</p>${more}</div>`);
+    const isPartial = blocked.first.length > causes.length;
+    const text = [` has ${plural(blocked.keys, "blocked key")}: `, named, isPartial ? ", and more." : "."];
+    const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });
+    banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);
   }
   return banners;
 }

@@ -31,6 +31,7 @@ const TONES: Readonly<Record<string, Tone>> = {
     healthy: "good",
     behind: "warn",
     failing: "warn",
+    blocked: "bad",
     undelivered: "bad",
     paused: "held",
   } satisfies Record<Condition, Tone>,

@@ -8,7 +8,7 @@ import type { Status } from "../../storage/contract/states.ts";
 import { isEventId, requireEventId } from "../../util/uuid.ts";
 import { explainWaiting, type Waiting } from "./waiting.ts";
 import { type FailedAttempt, failedAttemptOf } from "./attempt_history.ts";
-import { redactedPayload } from "./shown_payload.ts";
+import { redactedPayload, type ShownPayload } from "./shown_payload.ts";
 
 /** An event's identity and time. */
 export interface EventSummary {
@@ -159,13 +159,18 @@ export async function showEvent(
       shownDelivery(row, histories.get(row.id)?.map(failedAttemptOf), waiting.get(row.id))
     ),
     ...payload ? { payload: payloadOf(core, event) } : {},
-    // The key and actor stay stored while a delivery is running.
-    ...isErased(event) && { isErased: true, name: event.name.slice(0, -ERASED_SUFFIX.length), key: null, actor: null },
+    ...erasedFields(event),
   };
 }
 
+/** The fields to show in place of an erased event's own. Its key and actor stay stored while a delivery is running. */
+export function erasedFields(event: EventRecord): Pick<ShownEvent, "isErased" | "name" | "key" | "actor"> | undefined {
+  if (!isErased(event)) return undefined;
+  return { isErased: true, name: event.name.slice(0, -ERASED_SUFFIX.length), key: null, actor: null };
+}
+
 /** Withholds the payload unless a declaration says which fields are private. */
-function payloadOf({ registry }: Core, event: EventRecord): { value: unknown } | { withheld: string } {
+export function payloadOf({ registry }: Core, event: EventRecord): ShownPayload {
   if (isErased(event)) return { withheld: "the event was erased" };
   const definition = registry.events.get(event.name);
   if (definition === undefined) {

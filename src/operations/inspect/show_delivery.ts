@@ -1,15 +1,18 @@
 import type { Core } from "../../core.ts";
 import { isDeliveryId } from "../../storage/contract/keys.ts";
-import { isErased } from "../../storage/contract/erased.ts";
 import { failedAttemptOf } from "./attempt_history.ts";
-import { type ShownDelivery, shownDelivery } from "./show.ts";
+import { type KeyHold, keyHoldOf } from "./key_hold.ts";
+import { erasedFields, payloadOf, type ShownDelivery, shownDelivery, type ShownEvent } from "./show.ts";
+import type { ShownPayload } from "./shown_payload.ts";
 import { explainWaiting } from "./waiting.ts";
 
-/** A delivery with the identity of its event. */
+/** A delivery with its event's identity and payload, as `showEvent` would show them. */
 export interface DeliveryDetail extends ShownDelivery {
   readonly eventId: string;
   /** Null if the event was deleted. */
-  readonly event: { readonly name: string; readonly key: string | null; readonly isErased: boolean } | null;
+  readonly event: Pick<ShownEvent, "name" | "key" | "isErased"> | null;
+  readonly payload: ShownPayload;
+  readonly keyHold: KeyHold | null;
 }
 
 /** Loads one delivery with its attempts, without reading the rest of its fan-out. Returns null if it does not exist. */
@@ -25,6 +28,8 @@ export async function showDelivery(core: Core, deliveryId: string): Promise<Deli
   return {
     ...shownDelivery(row, failures, waiting),
     eventId,
-    event: event ? { name: event.name, key: event.key, isErased: isErased(event) } : null,
+    event: event ? { name: event.name, key: event.key, ...erasedFields(event) } : null,
+    payload: event ? payloadOf(core, event) : { withheld: "the event was deleted" },
+    keyHold: await keyHoldOf(core, row, event),
   };
 }

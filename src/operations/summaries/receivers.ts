@@ -1,7 +1,9 @@
 import type { Core } from "../../core.ts";
+import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import type { DeliverySample, QueueSample } from "../../storage/contract/samples.ts";
 import { dateOf } from "../../util/instant.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
+import { blockedKeys } from "../monitor/health.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
 import { ALL_ROWS } from "./samples.ts";
 
@@ -9,12 +11,14 @@ const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
 
 /** A receiver's most pressing condition. */
-export type Condition = "paused" | "failing" | "behind" | "undelivered" | "healthy";
+export type Condition = "paused" | "blocked" | "failing" | "behind" | "undelivered" | "healthy";
 
 /** A receiver's backlog. */
 export interface ReceiverSummary extends QueueSample {
   readonly condition: Condition;
   readonly pauses: readonly Pause[];
+  /** The keys on which deliveries wait behind a dead one, as `outboxHealth` counts them. Null if there are none. */
+  readonly blocked: BlockedKeys | null;
 }
 
 /**
@@ -25,16 +29,25 @@ export async function summarizeReceivers(core: Core, nowMs: number, only?: strin
   const allPauses = await activePauses(core);
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
+  const mayBeBlocked = unfinished.some(({ owed, scheduled, dead }) => dead > 0 && owed + scheduled > 0);
+  const blockedByReceiver = mayBeBlocked ? await blockedKeys(core) : undefined;
   const keys = new Set([...core.registry.durableKeys, ...byKey.keys(), ...allPauses.flatMap(affectedBy)]);
   return [...keys].filter((key) => key === (only ?? key)).sort().map((key) => {
     const queue = byKey.get(key) ?? { ...EMPTY, receiverKey: key };
     const pauses = allPauses.filter((pause) => affects(pause, key));
     const isPaused = pauses.some(({ target }) => target === undefined);
-    return { ...queue, pauses, condition: isPaused ? "paused" : conditionOf(queue, nowMs) };
+    const blocked = blockedByReceiver?.get(key) ?? null;
+    return { ...queue, pauses, blocked, condition: isPaused ? "paused" : conditionOf(queue, blocked, nowMs) };
   });
 }
 
-function conditionOf({ failing, oldest, dead, orphaned }: QueueSample, nowMs: number): Condition {
+function conditionOf(
+  { failing, oldest, dead, orphaned }: QueueSample,
+  blocked: BlockedKeys | null,
+  nowMs: number,
+): Condition {
+  // A failure may pass by itself, but a blocked key waits for an operator.
+  if (blocked !== null) return "blocked";
   if (failing > 0) return "failing";
   if (oldest !== null && nowMs - oldest.sinceMs > BEHIND_AFTER_MS) return "behind";
   return dead + orphaned > 0 ? "undelivered" : "healthy";
