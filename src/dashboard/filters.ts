@@ -36,6 +36,10 @@ export async function withFilters(
   }
 }
 
+/**
+ * On a narrow screen the form is collapsed, unless it has an error to show, and its summary names the active filters.
+ * The stylesheet keeps it open on a wide one.
+ */
 function filterForm(
   { fields }: PageContext,
   page: string,
@@ -43,14 +47,20 @@ function filterForm(
   error?: RequestError,
 ): Html {
   const controls = filters.map((filter) => control(filter, fields, error));
-  const isFiltered = filters.some(({ name }) => fields[name] !== undefined);
+  const active = filters.flatMap(({ name, label }) => {
+    const value = fields[name];
+    return value === undefined ? [] : [html`<span class="chip">${label}: ${quoteFilter(value)}</span>`];
+  });
   return html`
-    <form class="card padded filters" aria-label="Filters">
-      <input type="hidden" name="page" value="${page}">
-      ${controls}
-      <div class="row"><button class="primary">Filter</button>${isFiltered && link("Clear", page)}</div>
-      ${error && problem(error.message)}
-    </form>
+    <details id="filters" class="card" ${error && "open"}>
+      <summary><strong>Filters</strong> ${active}</summary>
+      <form class="padded filters" aria-label="Filters">
+        <input type="hidden" name="page" value="${page}">
+        ${controls}
+        <div class="row"><button class="primary">Filter</button>${active.length > 0 && link("Clear", page)}</div>
+        ${error && problem(error.message)}
+      </form>
+    </details>
   `;
 }
 

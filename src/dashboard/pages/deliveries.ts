@@ -1,4 +1,9 @@
 import { html } from "hono/html";
+import {
+  applicableActions,
+  type DeliveryAction,
+  hasStoredPayload,
+} from "../../operations/inspect/applicable_actions.ts";
 import { findWebhook, MAX_SEARCHED_ROWS, readWebhookId } from "../../operations/inspect/find_webhook.ts";
 import {
   countDeliveries,
@@ -27,6 +32,7 @@ import {
   table,
   time,
 } from "../ui/components.ts";
+import { DELIVERY_ACTION_LABELS } from "../ui/delivery_actions.ts";
 import { formatCount } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 
@@ -35,15 +41,6 @@ const PAGE_SIZE = 50;
 const STATUS_LABELS: Readonly<Record<ListedStatus, string>> = statusChoices(LISTED_STATUSES);
 
 const STATUS_CHOICES = { owed: "Owed (pending, claimed or failed)", ...STATUS_LABELS };
-
-/** Labels by action. */
-const BULK_ACTIONS = {
-  retry: "Retry now",
-  requeue: "Requeue",
-  replayDeliveries: "Replay",
-  cancel: "Cancel",
-  dismiss: "Dismiss",
-};
 
 const COLUMNS = { Delivery: "", Status: "", Event: "wide", Attempts: "number wide", When: "number wide" };
 
@@ -104,15 +101,17 @@ async function results(context: PageContext): Promise<Content> {
     await (webhookId ? findWebhook(outbox, webhookId, options) : listDeliveries(outbox, options));
   const counts = !webhookId && await countDeliveries(outbox, filters);
   const rows = deliveries.map((delivery) => rowOf(context, delivery));
-  const list = rows.length > 0 ? card("Results", table(COLUMNS, rows), !readOnly && toolbar()) : card(
-    "Results",
-    next === null
-      ? empty("No deliveries found", "Pruned deliveries, and successes with keepSettled: false, are not listed.")
-      : empty(
-        `Not among these ${formatCount(MAX_SEARCHED_ROWS)} deliveries`,
-        "Continue with older deliveries, or filter by the customer's target.",
-      ),
-  );
+  const list = rows.length > 0
+    ? card("Results", table(COLUMNS, rows), !readOnly && toolbar(context, deliveries))
+    : card(
+      "Results",
+      next === null
+        ? empty("No deliveries found", "Pruned deliveries, and successes with keepSettled: false, are not listed.")
+        : empty(
+          `Not among these ${formatCount(MAX_SEARCHED_ROWS)} deliveries`,
+          "Continue with older deliveries, or filter by the customer's target.",
+        ),
+    );
   const goTo = (label: string, cursor: string | undefined): Html =>
     html`<a class="button" href="${currentUrl(context, { after: cursor })}">${label}</a>`;
   return [
@@ -134,14 +133,19 @@ function statusLinks(
   counts: Record<ListedStatus, StatusCount>,
   chosen: string | undefined,
 ): Html {
-  const item = (status: string | undefined, label: Content): Html =>
-    html`
-      <a href="${currentUrl(context, { status, after: undefined })}" ${status === chosen &&
-        "aria-current=true"}>${label}</a>
-    `;
+  const item = (status: string | undefined, label: Content, isEmpty = false): Html => {
+    const url = currentUrl(context, { status, after: undefined });
+    // A phone has no room for the statuses that have no deliveries.
+    const mark = status === chosen ? "aria-current=true" : isEmpty && "class=wide";
+    return html`<a href="${url}" ${mark}>${label}</a>`;
+  };
   const links = Object.entries(STATUS_LABELS).map(([status, label]) => {
     const { count, isPartial } = counts[status as ListedStatus];
-    return item(status, html`${label} <strong>${formatCount(count)}${isPartial && "+"}</strong>`);
+    return item(
+      status,
+      html`${label} <strong>${formatCount(count)}${isPartial && "+"}</strong>`,
+      count === 0 && !isPartial,
+    );
   });
   const caveat = Object.values(counts).some(({ isPartial }) => isPartial) &&
     note("+ means at least");
@@ -150,22 +154,34 @@ function statusLinks(
   }${links}${caveat}</div>`;
 }
 
-// Each button opens its action's preview with the selected ids.
-function toolbar(): Html {
-  const buttons = Object.entries(BULK_ACTIONS).map(([name, label]) =>
+function actionsOf({ core, nowMs }: PageContext, delivery: ListedDelivery): DeliveryAction[] {
+  return applicableActions(core, delivery, hasStoredPayload(core, delivery), nowMs);
+}
+
+/**
+ * The actions that apply to any of the listed deliveries. The stylesheet shows a button only while a row that it
+ * applies to is selected. Each button opens its action's preview with the selected ids.
+ */
+function toolbar(context: PageContext, deliveries: readonly ListedDelivery[]): Html {
+  const applicable = new Set<string>(deliveries.flatMap((delivery) => actionsOf(context, delivery)));
+  const buttons = Object.entries(DELIVERY_ACTION_LABELS).filter(([name]) => applicable.has(name)).map(([name, label]) =>
     html`<button class="button ${ACTIONS[name]!.isDestructive && "bad"}" name="page" value="${name}">${label}</button>`
   );
   return html`
-    <div class="row toolbar" role="group" aria-label="Actions on selected deliveries">
+    <div class="row toolbar">
+      <div class="row actions" role="group" aria-label="Actions on selected deliveries">${buttons}</div>
+      ${buttons.length > 0 && html`<span class="muted hint">Select deliveries to act on them</span>`}
       <label class="check"><input type="checkbox" id="select-all">Select all shown</label>
-      ${buttons}
     </div>
   `;
 }
 
 function rowOf(context: PageContext, delivery: ListedDelivery): Content[] {
   const { id, eventId, eventName, key, receiverKey: receiver, target, status, lastError } = delivery;
-  const checkbox = html`<input type="checkbox" name="delivery" value="${id}" aria-label="Select delivery ${id}">`;
+  const checkbox = html`
+    <input type="checkbox" name="delivery" value="${id}" aria-label="Select delivery ${id}"
+      data-actions="${actionsOf(context, delivery).join(" ")}">
+  `;
   const subject = html`
     <div class="pick">
       ${!context.readOnly && checkbox}

@@ -1,4 +1,5 @@
 import { html } from "hono/html";
+import { applicableActions } from "../../operations/inspect/applicable_actions.ts";
 import type { ShownDelivery } from "../../operations/inspect/show.ts";
 import { showDelivery } from "../../operations/inspect/show_delivery.ts";
 import { fingerprintOf } from "../../operations/shared/fingerprint.ts";
@@ -19,6 +20,7 @@ import {
   statusLabel,
   time,
 } from "../ui/components.ts";
+import { DELIVERY_ACTION_LABELS } from "../ui/delivery_actions.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { isInTaskQueue } from "../../operations/inspect/queued_tasks.ts";
@@ -66,22 +68,12 @@ export async function deliveryPage(context: PageContext): Promise<Page> {
 export function deliveryItem(context: PageContext, delivery: ShownDelivery, origin: Fields, hasPayload: boolean): Html {
   const { id, receiverKey: receiver, target, status, attempts, maxAttempts, lapses, failures = [], lastError } =
     delivery;
-  const offer = (label: string, action: string) =>
-    actionButton(context, label, action, { receiver, delivery: id, ...origin });
-  const isOwed = status === "pending" || status === "failed";
-  const isDue = +delivery.availableAt <= context.nowMs;
   // As in the lists, a delivery that a limit or pause postponed is pending, not scheduled.
   const shownStatus = status === "pending" && Number(delivery.dueAt) > context.nowMs ? "scheduled" : status;
-  const actions = [
-    hasPayload && context.core.registry.durableKeys.includes(receiver) && [
-      isOwed && !isDue && offer("Retry now", "retry"),
-      status === "dead" && offer("Requeue", "requeue"),
-      status === "cancelled" && offer("Restore", "restore"),
-      (status === "succeeded" || status === "orphaned") && offer("Replay", "replayDeliveries"),
-    ],
-    isOwed && offer("Cancel", "cancel"),
-    (status === "dead" || status === "orphaned") && offer("Dismiss", "dismiss"),
-  ];
+  const actions = applicableActions(context.core, delivery, hasPayload, context.nowMs)
+    .map((action) =>
+      actionButton(context, DELIVERY_ACTION_LABELS[action], action, { receiver, delivery: id, ...origin })
+    );
   const summary = [
     deliveryLink(id, `Delivery ${id}`),
     target && [" · ", link(target, "targets", { receiver, target })],

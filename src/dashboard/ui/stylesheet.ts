@@ -1,3 +1,9 @@
+import { DELIVERY_ACTION_LABELS } from "./delivery_actions.ts";
+
+/** Matches the buttons that apply to none of the selected deliveries. A browser without `:has` shows them all. */
+const INAPPLICABLE_BUTTONS = Object.keys(DELIVERY_ACTION_LABELS)
+  .map((action) => `form:not(:has([data-actions~=${action}]:checked)) .actions [value=${action}]`).join(",\n");
+
 /** The stylesheet. A tone class sets a readable text colour, and a brighter `--fill` for shapes. */
 export const STYLESHEET = `
 :root {
@@ -100,13 +106,19 @@ dt::first-letter { text-transform: uppercase; }
 .banner > a { flex: none; }
 .filters { display: grid; grid-template-columns: repeat(5, 1fr); align-items: end; gap: 12px; }
 .filters:where(:has(> label:nth-of-type(5):last-of-type)) { grid-template-columns: repeat(5, 1fr) auto; }
+#filters > summary { padding: 10px 20px; outline-offset: -2px; }
+.chip { display: inline-block; margin: 2px 0 2px 6px; padding: 0 9px; border-radius: 10px; background: #7c88f020; color: var(--accent); font-size: 13px; }
 .filters > .banner { grid-column: 1 / -1; }
 .detail { display: grid; gap: 6px; }
 .detail ul { padding-left: 18px; color: var(--muted); }
 .detail pre { max-height: 240px; overflow-y: auto; }
-.card > header .toolbar { gap: 8px; font-size: 14px; }
+.toolbar { min-height: 34px; font-size: 14px; }
 .card > header .toolbar .button { margin-block: 0; }
-.check { display: none; align-items: center; gap: 8px; margin-right: 6px; font-weight: 400; }
+.actions { gap: 8px; }
+${INAPPLICABLE_BUTTONS} { display: none; }
+form:not(:has([data-actions]:not([data-actions=""]):checked)) .actions { display: none; }
+form:has([data-actions]:checked) .hint { display: none; }
+.check { display: none; align-items: center; gap: 8px; font-weight: 400; }
 .script .check { display: flex; }
 .counts a { padding: 5px 11px; border: 1px solid var(--border); border-radius: 16px; background: var(--surface); color: var(--muted); }
 .counts a:hover, .counts [aria-current] { border-color: var(--accent); color: var(--text); text-decoration: none; }
@@ -158,6 +170,13 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
 .indented > li::before, .indented > li:not(:last-child)::after { content: ""; position: absolute; top: 0; left: 0; height: 100%; border-left: 1px solid var(--muted); }
 .indented > li::before { width: min(24px, 3vw); height: 40px; border-bottom: 1px solid var(--muted); border-bottom-left-radius: 8px; }
 
+/* A wide screen has room for the filters. A browser that cannot open them from here collapses them, as on a phone. */
+@supports selector(::details-content) {
+  @media (min-width: 901px) {
+    #filters > summary { display: none; }
+    #filters::details-content { content-visibility: visible; }
+  }
+}
 @media (max-width: 1180px) {
   .top { flex-wrap: wrap; justify-content: space-between; }
   nav, [role=search] { order: 1; flex: 1 1 260px; }
@@ -167,8 +186,7 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
 @media (max-width: 600px) {
   nav { display: grid; grid-template-columns: repeat(3, 1fr); flex-basis: 100%; }
   .top, .session { column-gap: 8px; }
-  .check { flex-basis: 100%; }
-  .card > header .toolbar .button { flex: 1 1 40%; }
+  .script .hint { display: none; }
 }
 @media (max-width: 900px) {
   input, select, button, .button { height: 40px; }
@@ -180,6 +198,10 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
   .stats strong { font-size: 24px; }
   .stats section { padding-block: 10px; }
   .filters ::placeholder { font-size: 12px; }
+  /* At the bottom of the screen, the actions stay in reach, and do not move the rows when they appear. */
+  .actions { position: fixed; inset: auto 0 0; z-index: 1; padding: 10px 16px; border-top: 1px solid var(--border); background: var(--surface); }
+  .actions .button { flex: 1 1 30%; }
+  html:has(.actions) { padding-bottom: 70px; scroll-padding-bottom: 110px; }
   .wide { display: none; }
   th, td { padding-inline: 6px 10px; }
 }

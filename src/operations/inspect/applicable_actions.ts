@@ -1,0 +1,35 @@
+// Decides which recovery actions to offer for a delivery. Each action's own preview still has the last word.
+import type { Core } from "../../core.ts";
+import type { ListedDelivery } from "../../storage/contract/delivery_log.ts";
+import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
+
+/** A change that an operator can make to a single delivery. */
+export type DeliveryAction = "retry" | "requeue" | "restore" | "replayDeliveries" | "cancel" | "dismiss";
+
+/**
+ * The actions that suit a delivery's state.
+ *
+ * @param hasPayload false if its event was deleted or erased, so that it cannot run again
+ */
+export function applicableActions(
+  { registry }: Core,
+  { receiverKey, status, availableAt }: Pick<ListedDelivery, "receiverKey" | "status" | "availableAt">,
+  hasPayload: boolean,
+  nowMs: number,
+): DeliveryAction[] {
+  const canRun = hasPayload && registry.durableKeys.includes(receiverKey);
+  const isWaiting = status === "scheduled" || status === "pending" || status === "failed";
+  const actions: DeliveryAction[] = [];
+  if (canRun && isWaiting && availableAt.getTime() > nowMs) actions.push("retry");
+  if (canRun && status === "dead") actions.push("requeue");
+  if (canRun && status === "cancelled") actions.push("restore");
+  if (canRun && (status === "succeeded" || status === "orphaned")) actions.push("replayDeliveries");
+  if (isWaiting) actions.push("cancel");
+  if (status === "dead" || status === "orphaned") actions.push("dismiss");
+  return actions;
+}
+
+/** Whether a listed delivery's event is neither deleted nor erased. A list has only the event's name to go by. */
+export function hasStoredPayload({ registry }: Core, { eventName }: ListedDelivery): boolean {
+  return eventName !== null && (!eventName.endsWith(ERASED_SUFFIX) || registry.events.has(eventName));
+}
