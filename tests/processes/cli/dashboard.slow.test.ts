@@ -61,4 +61,20 @@ describe("the dashboard demo", () => {
     demo.kill("SIGINT");
     assert.equal((await demo.exited).code, 0);
   });
+
+  it("opens with an hour of history and a blocked key, and logs links instead of commands", async () => {
+    await using demo = startProcess(new URL("../../../examples/dashboard/demo.ts", import.meta.url), { args: ["0"] });
+    const [url] = /http:\S+/.exec(await demo.line("Dashboard at"))!;
+    const read = async (query: string) => await (await fetch(`${url}?page=${query}`)).text();
+    assert.match(await read("overview"), /shipping\.book<\/strong> has 1 blocked key/);
+    // Only the second of these records its successes in its own transaction.
+    for (const receiver of ["receipts.email", "stock.reserve"]) {
+      const bars = (await read(`receiver&key=${receiver}`)).match(/<path class="good"/g)!.length;
+      assert.ok(bars > 30, `${receiver} has successes in ${bars} of 60 minutes`);
+    }
+    assert.ok((await demo.line("consumer accounting failed")).endsWith(`See ${url}?page=failures`));
+    demo.kill("SIGINT");
+    await demo.exited;
+    assert.doesNotMatch(demo.stderr.join("\n"), /PATH\/TO/);
+  });
 });
