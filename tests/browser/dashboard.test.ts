@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Hono } from "hono";
 import type { Browser, Page } from "playwright-core";
-import { deliverPending, fire, fireAll, type Outbox, receiver } from "../../mod.ts";
+import { deliverPending, fire, fireAll, type Outbox, PermanentFailure, receiver } from "../../mod.ts";
 import { createDashboard } from "../../src/dashboard/mod.ts";
 import { serveApp } from "../../src/http/serve.ts";
 import { startRelay } from "../support/relay.ts";
@@ -49,6 +49,8 @@ function controlsOf(page: Page) {
       page.getByRole("region", { name, exact: true }).getByText(value, { exact: true }).waitFor(),
   };
 }
+
+const PHONE = { width: 360, height: 740 };
 
 describe("the dashboard in Chromium", () => {
   let browser: Browser;
@@ -291,6 +293,95 @@ describe("the dashboard in Chromium", () => {
     await see("out of date");
   });
 
+  it("leads from a blocked key on the overview to its cause, and unblocks it", async () => {
+    const ship = receiver(Placed, "ship", ({ card }) => {
+      if (card) throw new PermanentFailure("card declined");
+    }, { ordered: true, onDead: "block" });
+    await using shop = await openShop("libsql", [ship]);
+    await fireAll(shop.outbox, [Placed({ id: "order-7", card: "4111" }), Placed({ id: "order-7" })]);
+    await deliverPending(shop.outbox);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser);
+    const { follow, press, see } = controlsOf(page);
+    await signIn(page, server.url);
+    assert.match(await page.locator("tbody tr").innerText(), /ship\s+Blocked/);
+    await follow("dead delivery 1");
+    await see("This delivery blocks the key order-7.");
+    const payload = await page.getByRole("region", { name: "Payload" }).locator("pre").innerText();
+    assert.deepEqual(JSON.parse(payload), { id: "order-7", card: "[private]" });
+    await follow("See the key's owed deliveries");
+    await follow("#2");
+    await follow("Dead delivery 1");
+    await follow("Unblock");
+    await press("Unblock and skip 1 dead delivery");
+    await see("Skipped 1 dead delivery.");
+    assert.equal(await page.getByRole("heading", { level: 1 }).innerText(), "Delivery 1");
+    assert.equal(await page.getByText("blocks the key").count(), 0);
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 1 });
+  });
+
+  it("collapses the filters on a phone, and opens them by keyboard without JavaScript", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {}, { targets: () => ["acme"] })]);
+    await fireAll(shop.outbox, [Placed({ id: "a" }), Placed({ id: "b" })]);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser, { viewport: PHONE, javaScriptEnabled: false });
+    await signIn(page, server.url);
+    const summary = page.locator("#filters summary");
+    const lists = [["deliveries", "Key", "a"], ["events", "Key", "a"], ["targets", "Target", "acme"]] as const;
+    for (const [list, label, value] of lists) {
+      await page.setViewportSize(PHONE);
+      await page.goto(`${server.url}?page=${list}`);
+      const field = page.getByRole("form", { name: "Filters" }).getByRole("textbox", { name: label });
+      const results = page.locator("tbody tr, article");
+      assert.equal(await field.isVisible(), false, list);
+      const { y } = (await results.first().boundingBox())!;
+      assert.ok(y < PHONE.height - 100, `The first of the ${list} is ${y} pixels down`);
+
+      await summary.press("Enter");
+      await field.fill(value);
+      await field.press("Enter");
+      await summary.getByText(`${label}: ${value}`).waitFor();
+      await page.waitForLoadState();
+      assert.equal(await results.count(), 1, list);
+      assert.equal(await field.isVisible(), false, list);
+
+      await page.setViewportSize({ width: 1280, height: 740 });
+      assert.deepEqual([await field.isVisible(), await summary.isVisible()], [true, false], list);
+      await field.press("Shift+Tab");
+      assert.equal(await page.locator(".filters :focus").count(), 1, list);
+    }
+    await page.setViewportSize(PHONE);
+    await page.goto(`${server.url}?page=deliveries&since=soon`);
+    assert.match(await page.getByRole("alert").innerText(), /"soon" is not a time/);
+  });
+
+  it("offers only the actions that apply to the selection, without JavaScript", async () => {
+    const mail = receiver(Placed, "mail", ({ id }) => {
+      if (id !== "sent") throw id === "dead" ? new PermanentFailure("HTTP 410") : new Error("HTTP 502");
+    }, { backoff: DISTANT_BACKOFF });
+    await using shop = await openShop("libsql", [mail]);
+    await fireAll(shop.outbox, ["sent", "dead", "failed"].map((id) => Placed({ id })));
+    await deliverPending(shop.outbox);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser, { javaScriptEnabled: false });
+    await signIn(page, `${server.url}?page=deliveries`);
+    const buttons = page.getByRole("form", { name: "Selection" }).getByRole("button");
+    const selections: [ids: number[], actions: string[]][] = [
+      [[], []],
+      [[1], ["Replay"]],
+      [[2], ["Requeue", "Dismiss"]],
+      [[3], ["Retry now", "Cancel"]],
+      [[1, 2], ["Requeue", "Replay", "Dismiss"]],
+    ];
+    for (const viewport of [{ width: 1280, height: 740 }, PHONE]) {
+      await page.setViewportSize(viewport);
+      for (const [ids, actions] of selections) {
+        for (const id of [1, 2, 3]) await page.getByLabel(`Select delivery ${id}`).setChecked(ids.includes(id));
+        assert.deepEqual(await buttons.allInnerTexts(), actions, `${ids} at ${viewport.width} pixels`);
+      }
+    }
+  });
+
   it("fits a phone and works without JavaScript", async () => {
     const long = "x".repeat(200);
     await using shop = await openShop("libsql", [
@@ -299,11 +390,12 @@ describe("the dashboard in Chromium", () => {
     const id = await fire(shop.outbox, Placed({ id: long }));
     await deliverPending(shop.outbox);
     await using server = await serveBehindProxy(shop.outbox);
-    await using page = await openPage(browser, { viewport: { width: 360, height: 740 }, javaScriptEnabled: false });
+    await using page = await openPage(browser, { viewport: PHONE, javaScriptEnabled: false });
     await signIn(page, server.url);
     const queries = [
       ...["overview", "failures", "events", "deliveries", "deliveries&since=soon", "targets", "workers", "erase"],
       ...[`erase&key=${long}`, `retry&receiver=${long}`, `receiver&key=${long}`, "delivery&id=1"],
+      `deliveries&key=${long}`,
       ...[`flow&id=${id}`, `event&id=${id}`],
     ];
     for (const query of queries) {

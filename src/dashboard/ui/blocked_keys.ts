@@ -58,7 +58,7 @@ export function keyHoldBanner(context: PageContext, delivery: DeliveryDetail): C
       `;
     }
     case "first": {
-      const text = ["This delivery is first in line for ", itsKey, ". Later deliveries wait until it ends. ", owed];
+      const text = ["Until this delivery ends, it holds up later deliveries of ", itsKey, ". ", owed];
       return html`
         <div class="banner ${status === "failed" ? "warn" : "quiet"}">
           <p>${text}</p>

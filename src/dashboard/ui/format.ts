@@ -6,10 +6,10 @@ export function formatCount(count: number): string {
   return NUMBER.format(count);
 }
 
-/** Formats `1 delivery` or `2 deliveries`. */
+/** Formats `1 delivery`, `2 deliveries` or `2 keys`. */
 export function plural(count: number, noun: string): string {
   const text = formatCount(count);
-  return `${text} ${text === "1" ? noun : `${noun.replace(/y$/, "ie")}s`}`;
+  return `${text} ${text === "1" ? noun : `${noun.replace(/(?<![aeiou])y$/, "ie")}s`}`;
 }
 
 /** Formats `2026-01-31 14:30:00 UTC`. */

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
   attributed,
+  cancelDeliveries,
   causedBy,
   deliverPending,
+  erase,
   fire,
   fireAll,
   type Outbox,
@@ -178,6 +180,25 @@ export function deliveryPageTests(backend: Backend): void {
         assert.deepEqual(await statuses(shop.outbox), expected, action);
         assert.match(await shop.read(`${action}&back=x`, 400), /Select at least one delivery/);
       }
+    });
+
+    it("offers each listed delivery the actions that apply to it", async () => {
+      const remind = receiver(Placed, "remind", () => {}, { due: { days: 1 } });
+      await using shop = await openShop(backend, [hooks("up", "down", "gone"), remind]);
+      const [, erased] = await fireAll(shop.outbox, orders("a", "b"));
+      await deliverPending(shop.outbox);
+      await erase(shop.outbox, { eventIds: [erased!] });
+      await fireAll(shop.outbox, orders("c"));
+      await cancelDeliveries(shop.outbox, { deliveryIds: ["10"], reason: "obsolete" });
+      const markup = await (await shop.get("deliveries")).text();
+      assert.deepEqual(Array.from(markup.matchAll(/data-actions="([^"]*)"/g), ([, actions]) => actions).reverse(), [
+        ...["replayDeliveries", "retry cancel", "requeue dismiss", "retry cancel"],
+        ...["", "", "", ""],
+        ...["cancel", "restore", "cancel", "retry cancel"],
+      ]);
+      assert.match(await shop.read("deliveries&status=dead"), / Results Requeue Dismiss Select deliveries/);
+      assert.match(await shop.read(`deliveries&event=${erased}`), / Results Select all shown/);
+      assert.match(await (await openForm(shop.outbox, "restore&delivery=9&delivery=10"))(), /Restored 1 delivery/);
     });
 
     it("lists targets worst first, and cancels, restores and requeues one of them", async () => {

@@ -1,6 +1,7 @@
 import type { Backend } from "./backends.ts";
 import { confirmTests } from "./confirm.ts";
 import { deliveryPageTests } from "./deliveries.ts";
+import { singleDeliveryTests } from "./delivery.ts";
 import { exactCountTests } from "./exact.ts";
 import { messagePageTests } from "./messages.ts";
 import { pageTests } from "./pages.ts";
@@ -17,5 +18,6 @@ export function dashboardSuite(backend: Backend): void {
   pageTests(backend);
   previewTests(backend);
   runningDeliveryTests(backend);
+  singleDeliveryTests(backend);
   wrappedStorageTests(backend);
 }

@@ -70,6 +70,7 @@ export function wrappedStorageTests(backend: Backend): void {
           [`event&id=${id}`]: /Attempt 1 failed/,
           [`flow&id=${id}`]: /hooks: dead/,
           "delivery&id=1": /Attempt 1 failed/,
+          "delivery&id=3": /This delivery blocks the key a /,
           "message&id=m1": /Withheld: no event declared here/,
           workers: /No heartbeats/,
           deliveries: /hooks/,
