@@ -81,6 +81,7 @@ export const LISTED_STATUSES: readonly ListedStatus[] = [
 const OPERATION = "list deliveries";
 const FILTERS = ["statuses", "receivers", "target", "key", "eventId", "deliveryIds", "fingerprint", "error"];
 
+/** Bounds the cost of a count. If none of the examined rows matches the filters, the count is a partial 0. */
 const MAX_COUNTED_ROWS = 10_000;
 
 /** The longest stored error. SQLite rejects very long patterns. */

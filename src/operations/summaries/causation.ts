@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import type { ChainEvent } from "../../storage/contract/samples.ts";
 
+/** Keeps the tree small enough to draw. The list of events pages through a longer chain. */
 const MAX_EVENTS = 200;
 
 /** An event and those that it caused, in firing order. */
