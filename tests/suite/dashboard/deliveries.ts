@@ -189,7 +189,8 @@ export function deliveryPageTests(backend: Backend): void {
       await deliverPending(shop.outbox);
       await erase(shop.outbox, { eventIds: [erased!] });
       await fireAll(shop.outbox, orders("c"));
-      await cancelDeliveries(shop.outbox, { deliveryIds: ["10"], reason: "obsolete" });
+      const [pending, cancelled] = (await shop.outbox.storage.findDeliveries({})).slice(8).map(({ id }) => id);
+      await cancelDeliveries(shop.outbox, { deliveryIds: [cancelled!], reason: "obsolete" });
       const markup = await (await shop.get("deliveries")).text();
       assert.deepEqual(Array.from(markup.matchAll(/data-actions="([^"]*)"/g), ([, actions]) => actions).reverse(), [
         ...["replayDeliveries", "retry cancel", "requeue dismiss", "retry cancel"],
@@ -198,7 +199,8 @@ export function deliveryPageTests(backend: Backend): void {
       ]);
       assert.match(await shop.read("deliveries&status=dead"), / Results Requeue Dismiss Select deliveries/);
       assert.match(await shop.read(`deliveries&event=${erased}`), / Results Select all shown/);
-      assert.match(await (await openForm(shop.outbox, "restore&delivery=9&delivery=10"))(), /Restored 1 delivery/);
+      const restore = await openForm(shop.outbox, `restore&delivery=${pending}&delivery=${cancelled}`);
+      assert.match(await restore(), /Restored 1 delivery/);
     });
 
     it("lists targets worst first, and cancels, restores and requeues one of them", async () => {

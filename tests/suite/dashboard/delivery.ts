@@ -117,11 +117,13 @@ export function singleDeliveryTests(backend: Backend): void {
       await fireAll(shop.outbox, orders("a#1"));
       await deliverPending(shop.outbox);
       await fireAll(shop.outbox, orders("a#1"));
+      // MySQL may skip ids between fires.
+      const [eu, us] = (await shop.outbox.storage.findDeliveries({})).slice(2).map(({ id }) => id);
       assert.match(await shop.read("delivery&id=1"), /This delivery blocks the key a#1 for target eu/);
-      assert.match(await shop.read("delivery&id=3"), /Dead delivery 1 blocks the key a#1 for target eu/);
-      assert.doesNotMatch(await shop.read("delivery&id=4"), /blocks/);
+      assert.match(await shop.read(`delivery&id=${eu}`), /Dead delivery 1 blocks the key a#1 for target eu/);
+      assert.doesNotMatch(await shop.read(`delivery&id=${us}`), /blocks/);
       const [, query] = /page=([^"]*)">See the key/.exec(await (await shop.get("delivery&id=1")).text())!;
-      assert.deepEqual((await shop.read(query!.replaceAll("&amp;", "&"))).match(/ #\d+ /g), [" #3 "]);
+      assert.deepEqual((await shop.read(query!.replaceAll("&amp;", "&"))).match(/ #\d+ /g), [` #${eu} `]);
     });
 
     it("is still reported when the dead delivery's event was deleted", async () => {
