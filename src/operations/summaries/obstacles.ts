@@ -20,20 +20,20 @@ export interface Obstacles {
 
 /** Sends no query if none of the receivers has a backlog. */
 export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummary[]): Promise<Obstacles> {
-  const owing = receivers.filter(({ owed }) => owed > 0);
-  if (owing.length === 0) return { reported: [], deferred: [] };
+  const withOwed = receivers.filter(({ owed }) => owed > 0);
+  if (withOwed.length === 0) return { reported: [], deferred: [] };
   const now = core.clock.now();
   const relays = await liveRelays(core, now);
-  const failing = owing.flatMap(({ receiverKey, failing, oldest }) =>
+  const failing = withOwed.flatMap(({ receiverKey, failing, oldest }) =>
     failing > 0 && oldest !== null ? [{ receiverKey, sinceMs: oldest.sinceMs }] : []
   );
   const deferred = failing.length > 0
     ? await deferredBacklogs(core, failing, relays, await core.storage.pauses.read(now))
     : [];
-  return { reported: reportedObstacles(owing, relays), deferred };
+  return { reported: reportedObstacles(withOwed, relays), deferred };
 }
 
-function reportedObstacles(owing: readonly ReceiverSummary[], relays: readonly LiveRelay[]): Obstacle[] {
+function reportedObstacles(withOwed: readonly ReceiverSummary[], relays: readonly LiveRelay[]): Obstacle[] {
   const reported = new Map<string, string>();
   for (const relay of relays) {
     const { worker, untakenTasks = [], unhandled = [] } = relay;
@@ -48,7 +48,7 @@ function reportedObstacles(owing: readonly ReceiverSummary[], relays: readonly L
       reported.set(one.owner, `another release: ${describeUnhandled(one, `relay ${worker}`)}`);
     }
   }
-  return owing.flatMap(({ receiverKey }) => {
+  return withOwed.flatMap(({ receiverKey }) => {
     const what = reported.get(receiverKey);
     return what === undefined ? [] : [{ receiverKey, what }];
   });
