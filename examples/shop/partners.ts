@@ -25,7 +25,9 @@ export async function unsubscribe(tx: Tx, id: string): Promise<void> {
  * keeps the targets and idempotency keys of its stored deliveries valid.
  */
 async function listPartners(tx: Tx): Promise<Partner[]> {
-  const rows = await sqlIn(tx)`select * from partners order by url`;
+  // The join supplies `id` if the table lacks it. Postgres would refuse a prepared `select *` once the column is added.
+  const rows = await sqlIn(tx)`
+    select id, url from partners natural left join (select cast(null as text) as id) as missing order by url`;
   return rows.map(({ id, url }) => ({ id: String(id ?? url), url: String(url) }));
 }
 

@@ -1,5 +1,5 @@
-import type { Outbox } from "@owed/outbox";
-import { sqlIn } from "./sql.ts";
+import type { Outbox, Tx } from "@owed/outbox";
+import { isPostgres, sqlIn } from "./sql.ts";
 
 /** The tables that `createTables` makes. */
 export const tables = ["orders", "stock", "reservations", "audit_trail", "partners", "offers"];
@@ -21,11 +21,21 @@ export function createTables(outbox: Outbox): Promise<void> {
       payload text not null
     )`;
     await sql`create table if not exists partners (id text primary key, url text not null)`;
-    // Before 0.9.0, that table had no id. The join returns a row with the table's columns even if the table is empty.
-    const [columns] = await sql`select partners.* from (select 1) as one left join partners on false`;
-    if (!("id" in columns!)) await sql`alter table partners add column id text`;
+    await addPartnerIds(tx);
     await sql`create table if not exists offers (
       offer_id text primary key, expires_at text not null, state text not null default 'open'
     )`;
   });
+}
+
+/** Before 0.9.0, the table of partners had no id. */
+async function addPartnerIds(tx: Tx): Promise<void> {
+  const sql = sqlIn(tx);
+  if (isPostgres(tx)) {
+    // One statement, because two processes that each read the table and then alter it would deadlock.
+    await sql`alter table partners add column if not exists id text`;
+  } else {
+    const columns = await sql`select name from pragma_table_info('partners') where name = 'id'`;
+    if (columns.length === 0) await sql`alter table partners add column id text`;
+  }
 }
