@@ -42,8 +42,8 @@ const OPENING = {
   // Listing every command's options here would push the commands off the screen.
   usage: (["COMMAND", "OPTIONS", "APP"] as const)
     .map((metavar) => ({ type: "optional", terms: [{ type: "argument", metavar }] })),
-  description: message`APP is the module that exports your outbox, or a function that creates one from a storage. For \
-a command's options and examples, run owed COMMAND --help.`,
+  description: message`APP is a module that exports your outbox, or a function that creates one from a storage, as \
+${"outbox"} or as its default export. For a command's options and examples, run owed COMMAND --help.`,
 } as const satisfies Partial<DocPage>;
 
 const EXAMPLES = examples(
