@@ -26,7 +26,7 @@ await using outbox = createShop(storage, {
   settings: { maxAttempts: 3 },
 });
 await createTables(outbox);
-await outbox.transaction((tx) => subscribe(tx, { id: "acme", url: "https://partner.example/orders" }));
+await outbox.transaction((tx) => subscribe(tx, "https://partner.example/orders"));
 
 console.log("Running the shop's past hour...");
 await runPastHour(outbox);

@@ -25,7 +25,7 @@ export interface ShopOptions {
 /** Registers all receivers. The application and the relay share this function. */
 export function outbox(storage: Storage, options: ShopOptions = {}): Outbox {
   const { mailer = printer, http = fetch, settings = {}, extraReceivers = [] } = options;
-  const shop: Outbox = createOutbox({
+  return createOutbox({
     app: "shop",
     storage,
     // Retries for hours. The default of 5 attempts is spent within a minute.
@@ -34,7 +34,7 @@ export function outbox(storage: Storage, options: ShopOptions = {}): Outbox {
       checkLimit,
       reserveStock,
       emailReceipt(mailer),
-      notifyPartners(http, () => shop),
+      notifyPartners(http),
       creditOrder,
       mailOffer(mailer),
       expireOffer,
@@ -44,7 +44,6 @@ export function outbox(storage: Storage, options: ShopOptions = {}): Outbox {
     // Events that only the audit trail's `anyEvent` receiver handles.
     events: [StockReserved, StockArrived],
   });
-  return shop;
 }
 
 const printer: Mailer = {

@@ -1,4 +1,4 @@
-import { type Outbox, PermanentFailure, type Receiver, receiver, RetryAfter, type Tx } from "@owed/outbox";
+import { PermanentFailure, type Receiver, receiver, RetryAfter, type Tx } from "@owed/outbox";
 import { retryAfterSeconds } from "@owed/outbox/webhook";
 import { OrderPlaced } from "./events.ts";
 import { sqlIn } from "./sql.ts";
@@ -6,45 +6,25 @@ import { sqlIn } from "./sql.ts";
 /** `fetch` or a test double. */
 export type Http = (url: string, request: RequestInit) => Promise<Response>;
 
-export interface Partner {
-  id: string;
-  url: string;
+/** Subscribes a URL to future orders. Use a replay to send it earlier ones. */
+export async function subscribe(tx: Tx, url: string): Promise<void> {
+  await sqlIn(tx)`insert into partners (url) values (${url})`;
 }
 
-/** Subscribes a partner to future orders. Use a replay to send it earlier ones. */
-export async function subscribe(tx: Tx, { id, url }: Partner): Promise<void> {
-  await sqlIn(tx)`insert into partners (id, url) values (${id}, ${url})`;
-}
-
-export async function unsubscribe(tx: Tx, id: string): Promise<void> {
-  await sqlIn(tx)`delete from partners where coalesce(id, url) = ${id}`;
-}
-
-/**
- * A partner that subscribed before 0.9.0 has no id, and its table may lack that column. Its URL serves as its id, which
- * keeps the targets and idempotency keys of its stored deliveries valid.
- */
-async function listPartners(tx: Tx): Promise<Partner[]> {
-  // The join supplies `id` if the table lacks it. Postgres would refuse a prepared `select *` once the column is added.
-  const rows = await sqlIn(tx)`
-    select id, url from partners natural left join (select cast(null as text) as id) as missing order by url`;
-  return rows.map(({ id, url }) => ({ id: String(id ?? url), url: String(url) }));
+export async function unsubscribe(tx: Tx, url: string): Promise<void> {
+  await sqlIn(tx)`delete from partners where url = ${url}`;
 }
 
 /**
  * Creates one delivery per partner, so an unresponsive partner does not delay the others. A 410 response stops retries;
  * a 429 with Retry-After sets the retry time.
  *
- * The targets are ids, because they are stored and shown to operators, and a URL can contain a secret. Each attempt
- * looks up the URL, so a corrected one also applies to the backlog.
+ * Targets are stored and shown to operators. A URL can serve as one here only because the shop chooses these URLs, and
+ * none contains a secret. For URLs that customers supply, use ids as targets, as `examples/webhooks` does.
  */
-export function notifyPartners(http: Http, outbox: () => Outbox): Receiver {
+export function notifyPartners(http: Http): Receiver {
   return receiver(OrderPlaced, "partners.notify", async ({ orderId, sku, quantity }, ctx) => {
-    // `ctx.transaction()` would stay open during the request, and hold SQLite's only write lock.
-    const partners = await outbox().transaction(listPartners);
-    const partner = partners.find(({ id }) => id === ctx.target);
-    if (!partner) throw new PermanentFailure("The partner has unsubscribed");
-    const { status, headers } = await http(partner.url, {
+    const { status, headers } = await http(ctx.target, {
       method: "POST",
       headers: {
         "content-type": "application/json",
@@ -59,8 +39,8 @@ export function notifyPartners(http: Http, outbox: () => Outbox): Receiver {
     if (status >= 300) throw new Error(`The partner responded with ${status}`);
   }, {
     targets: async (_order, ctx) => {
-      const partners = await listPartners(await ctx.transaction());
-      return partners.map(({ id }) => id);
+      const partners = await sqlIn(await ctx.transaction())`select url from partners order by url`;
+      return partners.map(({ url }) => String(url));
     },
   });
 }

@@ -1,5 +1,5 @@
-import type { Outbox, Tx } from "@owed/outbox";
-import { isPostgres, sqlIn } from "./sql.ts";
+import type { Outbox } from "@owed/outbox";
+import { sqlIn } from "./sql.ts";
 
 /** The tables that `createTables` makes. */
 export const tables = ["orders", "stock", "reservations", "audit_trail", "partners", "offers"];
@@ -20,22 +20,9 @@ export function createTables(outbox: Outbox): Promise<void> {
       event_id text not null, event_name text not null, actor text, caused_by text, correlation_id text,
       payload text not null
     )`;
-    await sql`create table if not exists partners (id text primary key, url text not null)`;
-    await addPartnerIds(tx);
+    await sql`create table if not exists partners (url text primary key)`;
     await sql`create table if not exists offers (
       offer_id text primary key, expires_at text not null, state text not null default 'open'
     )`;
   });
-}
-
-/** Before 0.9.0, the table of partners had no id. */
-async function addPartnerIds(tx: Tx): Promise<void> {
-  const sql = sqlIn(tx);
-  if (isPostgres(tx)) {
-    // One statement, because two processes that each read the table and then alter it would deadlock.
-    await sql`alter table partners add column if not exists id text`;
-  } else {
-    const columns = await sql`select name from pragma_table_info('partners') where name = 'id'`;
-    if (columns.length === 0) await sql`alter table partners add column id text`;
-  }
 }

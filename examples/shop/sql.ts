@@ -11,16 +11,11 @@ type Row = Readonly<Record<string, unknown>>;
  * application with one driver uses `tx.client` directly.
  */
 export function sqlIn({ client }: { readonly client: unknown }): Sql {
-  if (isPostgres({ client })) return client as Sql;
+  if (typeof client === "function") return client as Sql;
   if ("prepare" in (client as object)) {
     const sqlite = client as DatabaseSync;
     return (text, ...args) => Promise.resolve(sqlite.prepare(text.join("?")).all(...args));
   }
   const libsql = client as Transaction;
   return async (text, ...args) => (await libsql.execute({ sql: text.join("?"), args })).rows;
-}
-
-/** Whether the transaction belongs to postgres.js, whose client is itself a tag. */
-export function isPostgres({ client }: { readonly client: unknown }): boolean {
-  return typeof client === "function";
 }

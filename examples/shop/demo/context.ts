@@ -35,7 +35,7 @@ export async function deliveries(demo: DemoContext, eventId: string | null) {
   };
 }
 
-/** Returns an order's partner deliveries by the partner's id. */
+/** Returns an order's partner deliveries by URL. */
 export async function partnerDeliveries(
   demo: DemoContext,
   eventId: string | null,

@@ -2,7 +2,7 @@
 import type { Outbox, Receiver, Settings, Storage } from "@owed/outbox";
 import type { Mailer } from "../mailer.ts";
 import { outbox } from "../outbox.ts";
-import type { Http, Partner } from "../partners.ts";
+import type { Http } from "../partners.ts";
 
 /** State of the fake mail service in this process. */
 export const mail = {
@@ -21,15 +21,11 @@ const mailer: Mailer = {
   },
 };
 
-export function partner(id: string): Partner {
-  return { id, url: `https://${id}.example/orders` };
-}
+/** A partner that responds with 503 in every process. */
+export const DOWN = "https://down.example/orders";
 
-/** The id of a partner that responds with 503 in every process. */
-export const DOWN = "down";
-
-/** Partner responses in this process, by URL. Unlisted partners respond with 200. */
-export const responses = new Map([[partner(DOWN).url, { status: 503, headers: {} }]]);
+/** Partner responses in this process. Unlisted partners respond with 200. */
+export const responses = new Map([[DOWN, { status: 503, headers: {} }]]);
 
 /** Requests sent by this process, with their idempotency keys. */
 export const requests: { url: string; key: string | null }[] = [];

@@ -3,7 +3,7 @@ import { placeOrder } from "../../orders.ts";
 import { subscribe, unsubscribe } from "../../partners.ts";
 import { check, step } from "../../../checks.ts";
 import { warnings } from "../logs.ts";
-import { partner, requests, responses } from "../shop.ts";
+import { requests, responses } from "../shop.ts";
 import {
   after,
   DAY,
@@ -17,20 +17,20 @@ import {
   SECOND,
 } from "../context.ts";
 
-const HEALTHY = "healthy";
-const BUSY = "busy";
-const CLOSED = "closed-for-two-days";
-const RETIRED = "retired";
-const LATE = "late";
+const HEALTHY = "https://healthy.example/orders";
+const BUSY = "https://busy.example/orders";
+const CLOSED = "https://closed-for-two-days.example/orders";
+const RETIRED = "https://retired.example/orders";
+const LATE = "https://late.example/orders";
 
 /** Shows fan-out, retries driven by HTTP responses, and replay. */
 export async function partners(demo: DemoContext): Promise<void> {
   const { outbox } = demo;
-  responses.set(partner(BUSY).url, { status: 429, headers: { "retry-after": "120" } });
-  responses.set(partner(CLOSED).url, { status: 429, headers: { "retry-after": String((2 * DAY) / SECOND) } });
-  responses.set(partner(RETIRED).url, { status: 410, headers: {} });
+  responses.set(BUSY, { status: 429, headers: { "retry-after": "120" } });
+  responses.set(CLOSED, { status: 429, headers: { "retry-after": String((2 * DAY) / SECOND) } });
+  responses.set(RETIRED, { status: 410, headers: {} });
   await outbox.transaction(async (tx) => {
-    for (const id of [HEALTHY, BUSY, CLOSED, RETIRED]) await subscribe(tx, partner(id));
+    for (const url of [HEALTHY, BUSY, CLOSED, RETIRED]) await subscribe(tx, url);
   });
   const id = String(await outbox.transaction((tx) => placeOrder(tx, order("order-6"))));
   const deliveries = () => partnerDeliveries(demo, id);
@@ -60,8 +60,8 @@ export async function partners(demo: DemoContext): Promise<void> {
 
   step("Deliveries resume when the partners recover", "partners.ts");
   {
-    responses.delete(partner(BUSY).url);
-    responses.delete(partner(CLOSED).url);
+    responses.delete(BUSY);
+    responses.delete(CLOSED);
     requests.length = 0;
     await deliverPending(outbox, { now: new Date(now.getTime() + 2 * MINUTE - 1) });
     check("the busy partner is not called even a millisecond early", requests.length === 0, requests);
@@ -76,8 +76,8 @@ export async function partners(demo: DemoContext): Promise<void> {
   step("A replay reaches new partners and skips unsubscribed ones", "partners.ts");
   {
     await outbox.transaction(async (tx) => {
-      for (const id of [BUSY, CLOSED, RETIRED]) await unsubscribe(tx, id);
-      await subscribe(tx, partner(LATE));
+      for (const url of [BUSY, CLOSED, RETIRED]) await unsubscribe(tx, url);
+      await subscribe(tx, LATE);
     });
     const before = await deliveries();
     const replayed = await replayEvents(outbox, [id], { receivers: ["partners.notify"] });
@@ -86,10 +86,10 @@ export async function partners(demo: DemoContext): Promise<void> {
     await deliverPending(outbox);
     const now = await deliveries();
     check("the new partner receives the order", succeededOnAttempt(now.get(LATE), 1), now.get(LATE));
-    const again = requests.find(({ url }) => url === partner(HEALTHY).url);
+    const again = requests.find(({ url }) => url === HEALTHY);
     const isSame = again?.key === `${id}/partners.notify/${HEALTHY}`;
     check("the remaining partner is called again with the same idempotency key", isSame, requests);
-    const left = [BUSY, CLOSED, RETIRED].every((target) => equal(now.get(target), before.get(target)));
+    const left = [BUSY, CLOSED, RETIRED].every((url) => equal(now.get(url), before.get(url)));
     check("the deliveries of the 3 unsubscribed partners are unchanged", left && now.size === 5);
   }
 }

@@ -8,7 +8,7 @@ import { receiveGoods } from "../../stock.ts";
 import { check, highlight, step } from "../../../checks.ts";
 import { HANG_MARKER } from "../hang.ts";
 import { startRelay } from "../relay_process.ts";
-import { DOWN, partner } from "../shop.ts";
+import { DOWN } from "../shop.ts";
 import {
   count,
   deliveries,
@@ -66,10 +66,10 @@ export async function relays(demo: DemoContext, placed: string): Promise<void> {
 
   step("A partner's server is down during another order", "partners.ts");
   {
-    await outbox.transaction((tx) => subscribe(tx, partner(DOWN)));
+    await outbox.transaction((tx) => subscribe(tx, DOWN));
     const id = await outbox.transaction((tx) => placeOrder(tx, order("order-4")));
-    await until(async () => (await partnerDeliveries(demo, id)).get(DOWN)?.status === "dead");
     await outbox.transaction((tx) => unsubscribe(tx, DOWN));
+    await until(async () => (await partnerDeliveries(demo, id)).get(DOWN)?.status === "dead");
     const delivery = (await partnerDeliveries(demo, id)).get(DOWN);
     const isDead = delivery?.status === "dead" && delivery.attempts === 3;
     highlight("its webhook is tried 3 times, then kept as a dead delivery", isDead, delivery);
