@@ -17,13 +17,14 @@ export function applicableActions(
   hasPayload: boolean,
   nowMs: number,
 ): DeliveryAction[] {
-  const canRun = hasPayload && registry.durableKeys.includes(receiverKey);
+  // A replay needs the receiver's declaration. A retry or requeue does not, so it also serves another application.
+  const canReplay = hasPayload && registry.durableKeys.includes(receiverKey);
   const isWaiting = status === "scheduled" || status === "pending" || status === "failed";
   const actions: DeliveryAction[] = [];
-  if (canRun && isWaiting && availableAt.getTime() > nowMs) actions.push("retry");
-  if (canRun && status === "dead") actions.push("requeue");
-  if (canRun && status === "cancelled") actions.push("restore");
-  if (canRun && (status === "succeeded" || status === "orphaned")) actions.push("replayDeliveries");
+  if (hasPayload && isWaiting && availableAt.getTime() > nowMs) actions.push("retry");
+  if (hasPayload && status === "dead") actions.push("requeue");
+  if (canReplay && status === "cancelled") actions.push("restore");
+  if (canReplay && (status === "succeeded" || status === "orphaned")) actions.push("replayDeliveries");
   if (isWaiting) actions.push("cancel");
   if (status === "dead" || status === "orphaned") actions.push("dismiss");
   return actions;

@@ -20,7 +20,7 @@ import {
 import { fingerprintOf } from "../../../src/operations/shared/fingerprint.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
-import { clientOf, openShop, Placed } from "./fixture.ts";
+import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
@@ -211,6 +211,23 @@ export function pageTests(backend: Backend): void {
       assert.match(await client.read(`event&id=${id}`), /Payload Withheld/);
       const response = await client.post("cancel&receiver=mail", "count=1&reason=retired");
       assert.equal(response.headers.get("location"), "?page=overview&done=cancel&count=1");
+    });
+
+    it("offer to retry and requeue the deliveries of an undeclared receiver, but not to replay them", async () => {
+      const ship = receiver(Placed, "ship", ({ id }) => {
+        if (id !== "sent") throw id === "dead" ? new PermanentFailure("HTTP 410") : new Error("HTTP 502");
+      }, { backoff: DISTANT_BACKOFF });
+      await using shop = await openShop(backend, [ship]);
+      await fireAll(shop.outbox, ["sent", "dead", "failed"].map((id) => Placed({ id })));
+      await deliverPending(shop.outbox);
+      await using other = createOutbox({ storage: shop.outbox.storage, receivers: [] });
+      const { get, read } = clientOf(other, { authorize: () => ({ actor: "ops" }) });
+      assert.match(await read("deliveries"), / Results Retry now Requeue Cancel Dismiss Select deliveries/);
+      for (const [id, action, result] of [[2, "requeue", /Requeued 1 /], [3, "retry", /Brought forward 1 /]] as const) {
+        const [, query] = new RegExp(`page=(${action}&[^"]*)`).exec(await (await get(`delivery&id=${id}`)).text())!;
+        const submit = await openForm(other, query!.replaceAll("&amp;", "&"));
+        assert.match(await submit(), result);
+      }
     });
 
     it("pause and resume a lane", async () => {
