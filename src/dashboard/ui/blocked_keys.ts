@@ -22,7 +22,8 @@ export async function blockedKeyBanners(
       code(key),
       id && [" waits behind ", deliveryLink(id, `dead delivery ${id}`)],
     ]);
-    const isPartial = blocked.first.length > causes.length;
+    // A key counts once for each target that it is blocked for, but is named only once.
+    const isPartial = blocked.keys > causes.length;
     const text = [` has ${plural(blocked.keys, "blocked key")}: `, named, isPartial ? ", and more." : "."];
     const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });
     banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);

@@ -108,6 +108,14 @@ export function singleDeliveryTests(backend: Backend): void {
       assert.match(await shop.read("overview"), new RegExp(`has 4 blocked keys: ${named} , and more\\. See receiver`));
     });
 
+    it("is followed by a link to the others, although its targets fill the list that names them", async () => {
+      const targets = () => Array.from({ length: 12 }, (_, n) => `store-${n}`);
+      await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
+      await fireAll(shop.outbox, orders("a", "b", "a", "b"));
+      await deliverPending(shop.outbox);
+      assert.match(await shop.read("overview"), /has 24 blocked keys: a waits behind .* and more\. See receiver/);
+    });
+
     it("is blocked only for the target whose delivery died", async () => {
       const ship = receiver(Placed, "ship", (_order, { target }) => target === "eu" ? refuse() : undefined, {
         ...BLOCKING,
