@@ -45,7 +45,7 @@ export function keyHoldBanner(context: PageContext, delivery: DeliveryDetail): C
       const heading = html`<strong>This delivery blocks ${itsKey}.</strong>`;
       const advice = key === null
         ? "Later deliveries wait until you dismiss it."
-        : "Later deliveries wait until you requeue or dismiss it, or unblock the key.";
+        : `Later deliveries wait until you requeue or dismiss it, or unblock the key${target && " for all targets"}.`;
       const unblock = key !== null &&
         actionButton(context, "Unblock", "unblock", { receiver, key, back: currentUrl(context) });
       return html`<div class="banner bad"><p>${heading} ${advice} ${owed}</p>${unblock}</div>`;

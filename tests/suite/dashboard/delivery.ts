@@ -127,7 +127,9 @@ export function singleDeliveryTests(backend: Backend): void {
       await fireAll(shop.outbox, orders("a#1"));
       // MySQL may skip ids between fires.
       const [eu, us] = (await shop.outbox.storage.findDeliveries({})).slice(2).map(({ id }) => id);
-      assert.match(await shop.read("delivery&id=1"), /This delivery blocks the key a#1 for target eu/);
+      const dead = await shop.read("delivery&id=1");
+      assert.match(dead, /This delivery blocks the key a#1 for target eu/);
+      assert.match(dead, /or unblock the key for all targets\./);
       assert.match(await shop.read(`delivery&id=${eu}`), /Dead delivery 1 blocks the key a#1 for target eu/);
       assert.doesNotMatch(await shop.read(`delivery&id=${us}`), /blocks/);
       const [, query] = /page=([^"]*)">See the key/.exec(await (await shop.get("delivery&id=1")).text())!;
