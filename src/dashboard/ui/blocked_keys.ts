@@ -1,7 +1,7 @@
 // The banners that say that an ordering key is held up, and lead to the cause.
 import { html } from "hono/html";
 import type { DeliveryDetail } from "../../operations/inspect/show_delivery.ts";
-import { causesOfBlockedKeys } from "../../operations/summaries/blocked_keys.ts";
+import { type BlockedKey, causesOfBlockedKeys } from "../../operations/summaries/blocked_keys.ts";
 import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
 import { currentUrl, type PageContext } from "../request.ts";
 import { actionButton, code, type Content, deliveryLink, type Html, link } from "./components.ts";
@@ -17,11 +17,7 @@ export async function blockedKeyBanners(
     const { receiverKey, blocked } = summary;
     if (blocked === null) continue;
     const causes = await causesOfBlockedKeys(core, summary);
-    const named = causes.map(({ key, deadDeliveryId: id }, index) => [
-      index > 0 && ", ",
-      code(key),
-      id && [" waits behind ", deliveryLink(id, `dead delivery ${id}`)],
-    ]);
+    const named = causes.map((cause, index) => [index > 0 && ", ", code(cause.key), linkToCause(receiverKey, cause)]);
     // A key counts once for each target that it is blocked for, but is named only once.
     const isPartial = blocked.keys > causes.length;
     const text = [` has ${plural(blocked.keys, "blocked key")}: `, named, isPartial ? ", and more." : "."];
@@ -29,6 +25,13 @@ export async function blockedKeyBanners(
     banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);
   }
   return banners;
+}
+
+/** Of several dead deliveries, only some may have work behind them, so none is singled out. */
+function linkToCause(receiver: string, { key, deadDeliveryIds: ids }: BlockedKey): Content {
+  if (ids.length === 0) return null;
+  if (ids.length === 1) return [" waits behind ", deliveryLink(ids[0]!, `dead delivery ${ids[0]}`)];
+  return [" is blocked by ", link(`${ids.length} dead deliveries`, "deliveries", { receiver, key, status: "dead" })];
 }
 
 /** Says that a delivery holds up its key, or which dead delivery holds it up. */

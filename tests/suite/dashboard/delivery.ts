@@ -113,7 +113,8 @@ export function singleDeliveryTests(backend: Backend): void {
       await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
       await fireAll(shop.outbox, orders("a", "b", "a", "b"));
       await deliverPending(shop.outbox);
-      assert.match(await shop.read("overview"), /has 24 blocked keys: a waits behind .* and more\. See receiver/);
+      const banner = /has 24 blocked keys: a is blocked by 12 dead deliveries .* and more\. See receiver/;
+      assert.match(await shop.read("overview"), banner);
     });
 
     it("is blocked only for the target whose delivery died", async () => {
