@@ -8,6 +8,8 @@
  * A lazy schema shows its callbacks only once a value reaches it, so it is patched for the validation, and restored if
  * the whole schema shows none. Otherwise the patches stay, because adding them costs far more than validating does.
  *
+ * A rejection can still go unhandled in a compiled schema, and in Zod 4 if another callback throws synchronously.
+ *
  * @module
  */
 import { type Caller, callerOf, type Members } from "./zod_parts.ts";
