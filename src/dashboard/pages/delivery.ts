@@ -70,10 +70,13 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
     delivery;
   // As in the lists, a delivery that a limit or pause postponed is pending, not scheduled.
   const shownStatus = status === "pending" && Number(delivery.dueAt) > context.nowMs ? "scheduled" : status;
-  // Retry and requeue reject the name of a receiver that is not listed here, and the id is enough to select the row.
-  const selection = { ...context.core.registry.durableKeys.includes(receiver) && { receiver }, delivery: id };
-  const actions = applicableActions(context.core, delivery, hasPayload, context.nowMs)
-    .map((action) => actionButton(context, DELIVERY_ACTION_LABELS[action], action, { ...selection, ...origin }));
+  const isListed = context.core.registry.durableKeys.includes(receiver);
+  const actions = applicableActions(context.core, delivery, hasPayload, context.nowMs).map((action) => {
+    // Retry and requeue reject the name of a receiver that is not listed here, and the id is enough to select the row.
+    const takesReceiver = isListed || (action !== "retry" && action !== "requeue");
+    const fields = { ...takesReceiver && { receiver }, delivery: id, ...origin };
+    return actionButton(context, DELIVERY_ACTION_LABELS[action], action, fields);
+  });
   const summary = [
     deliveryLink(id, `Delivery ${id}`),
     target && [" · ", link(target, "targets", { receiver, target })],

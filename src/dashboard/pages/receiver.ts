@@ -72,7 +72,10 @@ export async function receiverPage(context: PageContext): Promise<Page> {
       policyFacts(core, key, policy),
       !isPaused("lane") && actionButton(context, "Pause lane", "pause", { lane: policy.lane }),
     )
-    : card("Policy", empty("Not declared here", "Pause or requeue it from the application that lists it."));
+    : card(
+      "Policy",
+      empty("Not declared here", "To pause it or requeue it as a whole, use the application that lists it."),
+    );
   const gaps = (await currentGapReports(core)).filter(({ receiverKey }) => receiverKey === key);
   return {
     title: key,

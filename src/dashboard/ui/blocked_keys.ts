@@ -1,6 +1,7 @@
 // The banners that say that an ordering key is held up, and lead to the cause.
 import { html } from "hono/html";
 import type { DeliveryDetail } from "../../operations/inspect/show_delivery.ts";
+import { MAX_LISTED_KEYS } from "../../operations/monitor/health.ts";
 import { type BlockedKey, causesOfBlockedKeys } from "../../operations/summaries/blocked_keys.ts";
 import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
 import { currentUrl, type PageContext } from "../request.ts";
@@ -18,9 +19,11 @@ export async function blockedKeyBanners(
     if (blocked === null) continue;
     const causes = await causesOfBlockedKeys(core, summary);
     const named = causes.map((cause, index) => [index > 0 && ", ", code(cause.key), linkToCause(receiverKey, cause)]);
-    // A key counts once for each target that it is blocked for, but is named only once.
-    const isPartial = blocked.keys > causes.length;
-    const text = [` has ${plural(blocked.keys, "blocked key")}: `, named, isPartial ? ", and more." : "."];
+    // A key counts once for each target that it is blocked for, so the targets of one key can fill the storage's list.
+    const isPartial = blocked.first.length > causes.length || blocked.keys > MAX_LISTED_KEYS;
+    const count = plural(blocked.keys, "blocked key");
+    const perTarget = !isPartial && blocked.keys > causes.length ? ", counting each target" : "";
+    const text = [` has ${count}${perTarget}: `, named, isPartial ? ", and more." : "."];
     const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });
     banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);
   }

@@ -82,7 +82,7 @@ export async function outboxHealth(
 }
 
 /** Keys listed per receiver; few enough to fit on a line. */
-const MAX_LISTED_KEYS = 10;
+export const MAX_LISTED_KEYS = 10;
 
 /**
  * Returns each receiver's keys that are blocked by a dead delivery. The database does not store `onDead`, so the

@@ -117,6 +117,16 @@ export function singleDeliveryTests(backend: Backend): void {
       assert.match(await shop.read("overview"), banner);
     });
 
+    it("is counted for each of its targets, with no promise of other keys", async () => {
+      const targets = () => ["eu", "us"];
+      await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
+      await fireAll(shop.outbox, orders("a", "a"));
+      await deliverPending(shop.outbox);
+      const overview = await shop.read("overview");
+      assert.match(overview, /has 2 blocked keys, counting each target: a is blocked by 2 dead deliveries/);
+      assert.doesNotMatch(overview, /and more/);
+    });
+
     it("is blocked only for the target whose delivery died", async () => {
       const ship = receiver(Placed, "ship", (_order, { target }) => target === "eu" ? refuse() : undefined, {
         ...BLOCKING,

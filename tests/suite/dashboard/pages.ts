@@ -230,6 +230,20 @@ export function pageTests(backend: Backend): void {
       }
     });
 
+    it("do not offer to restore a dismissed delivery of an undeclared receiver", async () => {
+      const ship = receiver(Placed, "ship", () => Promise.reject(new PermanentFailure("HTTP 410")));
+      await using shop = await openShop(backend, [ship]);
+      await fireAll(shop.outbox, orders("a"));
+      await deliverPending(shop.outbox);
+      await using other = createOutbox({ storage: shop.outbox.storage, receivers: [] });
+      const { get } = clientOf(other, { authorize: () => ({ actor: "ops" }) });
+      const [, query] = /page=(dismiss&[^"]*)/.exec(await (await get("delivery&id=1")).text())!;
+      const submit = await openForm(other, query!.replaceAll("&amp;", "&"));
+      const page = await submit();
+      assert.match(page, /Dismissed 1 /);
+      assert.doesNotMatch(page, /Restore/);
+    });
+
     it("pause and resume a lane", async () => {
       await using shop = await openShop(backend, [mail], new ManualClock());
       await shop.post("pause&lane=default", "count=1&minutes=15&reason=upgrade");
