@@ -8,7 +8,14 @@ import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { causeOf, isOutOfMemory } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
-import { checkPrivateMembers, reconnect, refreshSlots, sentinelAdvice, socketErrorOf } from "./ioredis.ts";
+import {
+  checkPrivateMembers,
+  keepClusterReconnecting,
+  reconnect,
+  refreshSlots,
+  sentinelAdvice,
+  socketErrorOf,
+} from "./ioredis.ts";
 
 /**
  * The required part of a Redis client. An `ioredis` client fits as is. Wrap other clients:
@@ -96,6 +103,7 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   requireInteger(maxMessageBytes, 1, Number.MAX_SAFE_INTEGER, "maxMessageBytes of a Redis broker");
   checkPrivateMembers(client);
   const writer = options.wait === undefined ? undefined : durableWriter(client, options.wait);
+  keepClusterReconnecting(client);
   /**
    * Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection.
    */

@@ -107,6 +107,24 @@ export async function refreshSlots(client: Client): Promise<void> {
   await completesWithin(new Promise<void>((done) => ioredis.refreshSlotsCache!(done)), timeouts.redisReplyMs);
 }
 
+/** Brokers may share a client, which needs only one listener. */
+const watchedClusters = new WeakSet<Client>();
+
+/**
+ * Keeps a cluster client reconnecting. While the cluster is down, it drops and reopens its connections in a loop. If an
+ * old socket closes just as an attempt begins, ioredis abandons that attempt and never makes another.
+ */
+export function keepClusterReconnecting(client: Client): void {
+  const ioredis = client as Ioredis;
+  // A pipeline copies isCluster from its client, and emits nothing.
+  if (!ioredis.isCluster || typeof ioredis.on !== "function" || watchedClusters.has(client)) return;
+  watchedClusters.add(client);
+  ioredis.on("connecting", () => {
+    // If this attempt fails, ioredis schedules the next one as usual.
+    if (ioredis.status === "close") ioredis.connect().catch(() => {});
+  });
+}
+
 /** Why the client's latest socket failed, if it did. Its commands only report a timeout or too many retries. */
 export function socketErrorOf(client: Client): Error | undefined {
   return (client as Ioredis).stream?.errored ?? undefined;

@@ -7,6 +7,9 @@ export const brokerClusterMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/redis/broker.ts", "tests/clusters/brokers/redis_cluster.test.ts", [
     ["Redis Cluster: the publisher leaves a silent primary", "await refreshSlots(client);", "", "leader is frozen"],
   ]),
+  ...mutantsOf("src/brokers/redis/broker.ts", "tests/brokers/redis/cluster_client.test.ts", [
+    ["Redis Cluster: an abandoned attempt is made again", "keepClusterReconnecting(client);", "", "abandoned"],
+  ]),
   ...mutantsOf("src/brokers/redis/subscription.ts", "tests/clusters/brokers/redis_sentinel.slow.test.ts", [
     ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],
   ]),
