@@ -1,5 +1,6 @@
 /** The demo's brokers behind one interface. */
 import process from "node:process";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Broker, Subscription } from "@owed/outbox";
 
 /** A broker connection for publishing and consuming. */
@@ -118,8 +119,12 @@ export const transports: Readonly<Record<string, TransportKind>> = {
           await admin.createTopics({ topics, partitions: 3, replicas: -1 });
         },
         remove: async (queues) => {
-          const existing = await admin.listGroups();
-          await admin.deleteGroups({ groups: queues.filter((queue) => existing.has(queue)) });
+          const listGroups = async () =>
+            [...(await admin.listGroups()).values()].filter(({ id }) => queues.includes(id));
+          // Kafka deletes only empty groups, and a worker that was killed remains a member until its session ends.
+          const deadline = Date.now() + 60_000;
+          while ((await listGroups()).some(({ state }) => state !== "Empty") && Date.now() < deadline) await sleep(250);
+          await admin.deleteGroups({ groups: (await listGroups()).map(({ id }) => id) });
           await admin.deleteTopics({ topics });
         },
         close: async () => void await Promise.all([broker.close(), admin.close()]),
