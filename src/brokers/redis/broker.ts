@@ -10,11 +10,12 @@ import { causeOf, isOutOfMemory } from "./causes.ts";
 import { DurableWriter } from "./durable_writer.ts";
 import {
   checkPrivateMembers,
-  keepClusterReconnecting,
   reconnect,
   refreshSlots,
+  resumeConnecting,
   sentinelAdvice,
   socketErrorOf,
+  watchAttempts,
 } from "./ioredis.ts";
 
 /**
@@ -103,7 +104,7 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   requireInteger(maxMessageBytes, 1, Number.MAX_SAFE_INTEGER, "maxMessageBytes of a Redis broker");
   checkPrivateMembers(client);
   const writer = options.wait === undefined ? undefined : durableWriter(client, options.wait);
-  keepClusterReconnecting(client);
+  watchAttempts(client);
   /**
    * Every send awaits the same promise, which keeps their order. After a failure, the next one tests the connection.
    */
@@ -163,9 +164,10 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
 
 /**
  * Tests the connection without a message, so that a failure is certainly an outage. Replaces a silent connection, and
- * lets a cluster client find a new primary.
+ * lets a cluster client reconnect and find a new primary.
  */
 async function ping(client: RedisClient): Promise<void> {
+  resumeConnecting(client);
   await refreshSlots(client);
   try {
     await callWithTimeout(client, "PING");

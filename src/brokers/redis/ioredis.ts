@@ -107,22 +107,29 @@ export async function refreshSlots(client: Client): Promise<void> {
   await completesWithin(new Promise<void>((done) => ioredis.refreshSlotsCache!(done)), timeouts.redisReplyMs);
 }
 
-/** Brokers may share a client, which needs only one listener. */
-const watchedClusters = new WeakSet<Client>();
+/** Whether a cluster client has begun an attempt to connect that has not ended. Brokers may share a client. */
+const hasOpenAttempt = new WeakMap<Client, boolean>();
 
-/**
- * Keeps a cluster client reconnecting. While the cluster is down, it drops and reopens its connections in a loop. If an
- * old socket closes just as an attempt begins, ioredis abandons that attempt and never makes another.
- */
-export function keepClusterReconnecting(client: Client): void {
+/** Follows a cluster client's attempts to connect, for {@linkcode resumeConnecting}. */
+export function watchAttempts(client: Client): void {
   const ioredis = client as Ioredis;
   // A pipeline copies isCluster from its client, and emits nothing.
-  if (!ioredis.isCluster || typeof ioredis.on !== "function" || watchedClusters.has(client)) return;
-  watchedClusters.add(client);
-  ioredis.on("connecting", () => {
-    // If this attempt fails, ioredis schedules the next one as usual.
-    if (ioredis.status === "close") ioredis.connect().catch(() => {});
-  });
+  if (!ioredis.isCluster || typeof ioredis.on !== "function" || hasOpenAttempt.has(client)) return;
+  hasOpenAttempt.set(client, false);
+  for (const event of ["connecting", "connect", "reconnecting", "disconnecting", "end"]) {
+    ioredis.on(event, () => hasOpenAttempt.set(client, event === "connecting"));
+  }
+}
+
+/**
+ * Restarts a cluster client that has abandoned an attempt to connect. While the cluster is down, it drops and reopens
+ * its connections in a loop. If an old socket closes while an attempt looks up the hosts, ioredis never makes another.
+ * The status alone does not show this, because a client that the application has closed can have the same one.
+ */
+export function resumeConnecting(client: Client): void {
+  const ioredis = client as Ioredis;
+  // If this attempt fails, ioredis schedules the next one as usual.
+  if (hasOpenAttempt.get(client) && ioredis.status === "close") ioredis.connect().catch(() => {});
 }
 
 /** Why the client's latest socket failed, if it did. Its commands only report a timeout or too many retries. */

@@ -1,14 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { Cluster } from "ioredis";
+import { type Broker, BrokerUnavailable } from "../../../mod.ts";
 import { redisBroker } from "../../../src/brokers/redis/mod.ts";
+import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { installPackage } from "../../support/debian.ts";
 import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { DEBIAN, startRedis } from "./server.ts";
 
-/** Starts a cluster of one node, and returns a client that has not connected yet. */
+/** Starts a cluster of one node, and returns a client that has not connected yet, and looks up its host slowly. */
 async function openCluster(cleanup: AsyncDisposableStack): Promise<Cluster> {
   // The run of the mutants starts no broker, so Redis may not be installed yet.
   installPackage({ name: "Redis", aptPackage: "redis-server", program: DEBIAN });
@@ -17,39 +20,61 @@ async function openCluster(cleanup: AsyncDisposableStack): Promise<Cluster> {
   await node.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
   const isUp = async () => String(await node.call("CLUSTER", "INFO")).includes("cluster_state:ok");
   await waitFor(isUp, { what: "the cluster to come up" });
-  const client = new Cluster([{ host: "127.0.0.1", port }], { lazyConnect: true }).on("error", () => {});
+  const client = new Cluster([{ host: "localhost", port }], {
+    lazyConnect: true,
+    dnsLookup: (_host, done) => void nextTurn().then(() => nextTurn()).then(() => done(null, "127.0.0.1")),
+  }).on("error", () => {});
   cleanup.defer(() => client.disconnect());
   return client;
 }
 
-/** Does what the late end of an old socket does. In a real outage, it takes a busy process to hit this moment. */
-function abandonAttempt(client: Cluster): Promise<void> {
-  const attempt = client.connect();
+/** Does what the late end of an old socket does. A real outage seldom hits the right moment. */
+function endOldSocket(client: Cluster): void {
   (client as unknown as { connectionPool: { emit(event: string): void } }).connectionPool.emit("drain");
-  return assert.rejects(attempt, /Connection is (aborted|discarded)/);
+}
+
+/** Sends a message that the client only queues, without waiting ten seconds for its reply. */
+async function failToSend(broker: Broker): Promise<void> {
+  const { redisReplyMs } = timeouts;
+  timeouts.redisReplyMs = 50;
+  try {
+    await assert.rejects(send(broker, message("queued")), BrokerUnavailable);
+  } finally {
+    timeouts.redisReplyMs = redisReplyMs;
+  }
 }
 
 describe("a broker on an ioredis cluster client", () => {
-  it("publishes after the client has abandoned an attempt to connect", async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const client = await openCluster(cleanup);
-    const broker = redisBroker(client);
-    await abandonAttempt(client);
-    await send(broker, message({ orderId: 1 }));
-    assert.equal(await client.xlen("facts:order.placed"), 1);
-  });
+  for (const moment of ["as it begins", "while it looks up the host"]) {
+    it(`publishes again after the client has abandoned an attempt ${moment}`, async () => {
+      await using cleanup = new AsyncDisposableStack();
+      const client = await openCluster(cleanup);
+      const broker = redisBroker(client);
+      const attempt = client.connect();
+      if (moment !== "as it begins") await nextTurn();
+      endOldSocket(client);
+      await assert.rejects(attempt, /Connection is aborted/);
+      await failToSend(broker);
+      await send(broker, message("retried", { topic: "retries" }));
+      assert.equal(await client.xlen("facts:retries"), 1);
+    });
+  }
 
   it("leaves the client closed when the application disconnects it", async () => {
     await using cleanup = new AsyncDisposableStack();
     const client = await openCluster(cleanup);
-    redisBroker(client);
+    const broker = redisBroker(client);
     const attempt = client.connect();
     client.disconnect();
+    endOldSocket(client);
     await assert.rejects(attempt, /Connection is aborted/);
-    assert.equal(client.status, "disconnecting");
+    await failToSend(broker);
+    // Only the second send tests the connection.
+    await failToSend(broker);
+    assert.equal(client.status, "close");
   });
 
-  it("adds one listener to a client that many brokers share", () => {
+  it("listens only once to a client that many brokers share", () => {
     const client = new Cluster([], { lazyConnect: true });
     for (let n = 0; n < 20; n++) redisBroker(client);
     assert.equal(client.listenerCount("connecting"), 1);

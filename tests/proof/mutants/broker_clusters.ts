@@ -8,7 +8,10 @@ export const brokerClusterMutants: readonly Mutant[] = [
     ["Redis Cluster: the publisher leaves a silent primary", "await refreshSlots(client);", "", "leader is frozen"],
   ]),
   ...mutantsOf("src/brokers/redis/broker.ts", "tests/brokers/redis/cluster_client.test.ts", [
-    ["Redis Cluster: an abandoned attempt is made again", "keepClusterReconnecting(client);", "", "abandoned"],
+    ["Redis Cluster: an abandoned attempt is made again", "resumeConnecting(client);", "", "abandoned"],
+  ]),
+  ...mutantsOf("src/brokers/redis/ioredis.ts", "tests/brokers/redis/cluster_client.test.ts", [
+    ["Redis Cluster: a closed client stays closed", "hasOpenAttempt.get(client) && ", "", "leaves the client closed"],
   ]),
   ...mutantsOf("src/brokers/redis/subscription.ts", "tests/clusters/brokers/redis_sentinel.slow.test.ts", [
     ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],
