@@ -19,11 +19,12 @@ export async function blockedKeyBanners(
     if (blocked === null) continue;
     const causes = await causesOfBlockedKeys(core, summary);
     const named = causes.map((cause, index) => [index > 0 && ", ", code(cause.key), linkToCause(receiverKey, cause)]);
-    // A key counts once for each target that it is blocked for, so the targets of one key can fill the storage's list.
-    const isPartial = blocked.first.length > causes.length || blocked.keys > MAX_LISTED_KEYS;
-    const count = plural(blocked.keys, "blocked key");
-    const perTarget = !isPartial && blocked.keys > causes.length ? ", counting each target" : "";
-    const text = [` has ${count}${perTarget}: `, named, isPartial ? ", and more." : "."];
+    const hasMore = blocked.first.length > causes.length;
+    // A key counts once for each of its targets. On SQLite and MySQL, those can fill the list and hide other keys.
+    const isPartial = hasMore || blocked.keys > MAX_LISTED_KEYS;
+    const perTarget = !hasMore && blocked.keys > causes.length ? ", counting each target" : "";
+    const end = isPartial ? `, and ${hasMore ? "more" : "possibly more"}.` : ".";
+    const text = [` has ${plural(blocked.keys, "blocked key")}${perTarget}: `, named, end];
     const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });
     banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);
   }

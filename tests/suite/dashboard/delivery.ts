@@ -113,7 +113,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
       await fireAll(shop.outbox, orders("a", "b", "a", "b"));
       await deliverPending(shop.outbox);
-      const banner = /has 24 blocked keys: a is blocked by 12 dead deliveries .* and more\. See receiver/;
+      const banner = /24 blocked keys, counting each target: a is blocked by 12 dead .* possibly more\. See receiver/;
       assert.match(await shop.read("overview"), banner);
     });
 
