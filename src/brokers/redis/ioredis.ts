@@ -115,7 +115,7 @@ export function watchAttempts(client: Client): void {
   const ioredis = client as Ioredis;
   // A pipeline copies isCluster from its client, and emits nothing.
   if (!ioredis.isCluster || typeof ioredis.on !== "function" || hasOpenAttempt.has(client)) return;
-  hasOpenAttempt.set(client, false);
+  hasOpenAttempt.set(client, ioredis.status === "connecting");
   for (const event of ["connecting", "connect", "reconnecting", "disconnecting", "end"]) {
     ioredis.on(event, () => hasOpenAttempt.set(client, event === "connecting"));
   }

@@ -22,7 +22,7 @@ export async function blockedKeyBanners(
     const hasMore = blocked.first.length > causes.length;
     // A key counts once for each of its targets. On SQLite and MySQL, those can fill the list and hide other keys.
     const isPartial = hasMore || blocked.keys > MAX_LISTED_KEYS;
-    const perTarget = !hasMore && blocked.keys > causes.length ? ", counting each target" : "";
+    const perTarget = blocked.first.length < Math.min(blocked.keys, MAX_LISTED_KEYS) ? ", counting each target" : "";
     const end = isPartial ? `, and ${hasMore ? "more" : "possibly more"}.` : ".";
     const text = [` has ${plural(blocked.keys, "blocked key")}${perTarget}: `, named, end];
     const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { describe, it } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { Cluster } from "ioredis";
@@ -11,8 +12,8 @@ import { waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { DEBIAN, startRedis } from "./server.ts";
 
-/** Starts a cluster of one node, and returns a client that has not connected yet, and looks up its host slowly. */
-async function openCluster(cleanup: AsyncDisposableStack): Promise<Cluster> {
+/** Starts a cluster of one node. The returned client has not connected yet, and is slow to look up a host name. */
+async function openCluster(cleanup: AsyncDisposableStack, host: string): Promise<Cluster> {
   // The run of the mutants starts no broker, so Redis may not be installed yet.
   installPackage({ name: "Redis", aptPackage: "redis-server", program: DEBIAN });
   const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${await freePort()}`];
@@ -20,7 +21,7 @@ async function openCluster(cleanup: AsyncDisposableStack): Promise<Cluster> {
   await node.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
   const isUp = async () => String(await node.call("CLUSTER", "INFO")).includes("cluster_state:ok");
   await waitFor(isUp, { what: "the cluster to come up" });
-  const client = new Cluster([{ host: "localhost", port }], {
+  const client = new Cluster([{ host, port }], {
     lazyConnect: true,
     dnsLookup: (_host, done) => void nextTurn().then(() => nextTurn()).then(() => done(null, "127.0.0.1")),
   }).on("error", () => {});
@@ -33,7 +34,7 @@ function endOldSocket(client: Cluster): void {
   (client as unknown as { connectionPool: { emit(event: string): void } }).connectionPool.emit("drain");
 }
 
-/** Sends a message that the client only queues, without waiting ten seconds for its reply. */
+/** Sends a message that the client only queues, without waiting the usual time for its reply. */
 async function failToSend(broker: Broker): Promise<void> {
   const { redisReplyMs } = timeouts;
   timeouts.redisReplyMs = 50;
@@ -45,13 +46,14 @@ async function failToSend(broker: Broker): Promise<void> {
 }
 
 describe("a broker on an ioredis cluster client", () => {
-  for (const moment of ["as it begins", "while it looks up the host"]) {
-    it(`publishes again after the client has abandoned an attempt ${moment}`, async () => {
+  for (const host of ["127.0.0.1", "localhost"]) {
+    it(`publishes again after the client has abandoned an attempt to connect to ${host}`, async () => {
       await using cleanup = new AsyncDisposableStack();
-      const client = await openCluster(cleanup);
+      const client = await openCluster(cleanup, host);
       const broker = redisBroker(client);
       const attempt = client.connect();
-      if (moment !== "as it begins") await nextTurn();
+      // An address needs no lookup, so the socket must end at once.
+      if (host === "localhost") await nextTurn();
       endOldSocket(client);
       await assert.rejects(attempt, /Connection is aborted/);
       await failToSend(broker);
@@ -62,7 +64,7 @@ describe("a broker on an ioredis cluster client", () => {
 
   it("leaves the client closed when the application disconnects it", async () => {
     await using cleanup = new AsyncDisposableStack();
-    const client = await openCluster(cleanup);
+    const client = await openCluster(cleanup, "localhost");
     const broker = redisBroker(client);
     const attempt = client.connect();
     client.disconnect();
@@ -72,6 +74,20 @@ describe("a broker on an ioredis cluster client", () => {
     // Only the second send tests the connection.
     await failToSend(broker);
     assert.equal(client.status, "close");
+  });
+
+  it("leaves the client closed when its retry strategy has given up", async () => {
+    let lookups = 0;
+    const client = new Cluster([{ host: "localhost", port: await freePort() }], {
+      clusterRetryStrategy: () => null,
+      dnsLookup: (_host, done) => done(new Error(`lookup ${++lookups} failed`), ""),
+    });
+    const broker = redisBroker(client);
+    await once(client, "end");
+    endOldSocket(client);
+    await failToSend(broker);
+    await failToSend(broker);
+    assert.equal(lookups, 1);
   });
 
   it("listens only once to a client that many brokers share", () => {

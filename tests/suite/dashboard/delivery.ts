@@ -124,7 +124,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await deliverPending(shop.outbox);
       const overview = await shop.read("overview");
       assert.match(overview, /has 2 blocked keys, counting each target: a is blocked by 2 dead deliveries/);
-      assert.doesNotMatch(overview, /and more/);
+      assert.doesNotMatch(overview, /and (possibly )?more/);
     });
 
     it("is blocked only for the target whose delivery died", async () => {
