@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, it } from "node:test";
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { setImmediate } from "node:timers";
 import { Cluster } from "ioredis";
 import { type Broker, BrokerUnavailable } from "../../../mod.ts";
 import { redisBroker } from "../../../src/brokers/redis/mod.ts";
@@ -23,7 +23,7 @@ async function openCluster(cleanup: AsyncDisposableStack, host: string): Promise
   await waitFor(isUp, { what: "the cluster to come up" });
   const client = new Cluster([{ host, port }], {
     lazyConnect: true,
-    dnsLookup: (_host, done) => void nextTurn().then(() => nextTurn()).then(() => done(null, "127.0.0.1")),
+    dnsLookup: (_host, done) => void setImmediate(() => done(null, "127.0.0.1")),
   }).on("error", () => {});
   cleanup.defer(() => client.disconnect());
   return client;
@@ -53,7 +53,7 @@ describe("a broker on an ioredis cluster client", () => {
       const broker = redisBroker(client);
       const attempt = client.connect();
       // An address needs no lookup, so the socket must end at once.
-      if (host === "localhost") await nextTurn();
+      if (host === "localhost") await once(client, "connecting");
       endOldSocket(client);
       await assert.rejects(attempt, /Connection is aborted/);
       await failToSend(broker);
