@@ -30,13 +30,7 @@ export const progressMutants: readonly Mutant[] = [
       "state.cap",
       "has one slot",
     ],
-    [
-      "new targets leave part of a concurrency limit",
-      ": state.cap - state.running",
-      ": Infinity",
-      "ones, under a concurrency",
-    ],
-    ["new targets leave part of a global limit", "? state.available :", "? Infinity :", "ones, under a global limit"],
+    ["a target that may start is claimed first", "!state.targets!.mayStart(target)", "false", "beside many new ones"],
   ]),
   ...mutantsOf("src/delivery/admission/target_shares.ts", TEST, [
     ["a hung target leaves a slot free", "if (pool.reserved === 0) return", "return", "a target beside a hung one"],

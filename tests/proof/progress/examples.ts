@@ -17,6 +17,7 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "a target beside a hung one": oneRelay({ key: "a", perTarget: {}, loads: [hung, healthy] }),
   "an ordered target beside a hung one": oneRelay({ key: "a", ordered: true, perTarget: {}, loads: [hung, healthy] }),
   "a target beside twenty hung ones": oneRelay({ key: "a", perTarget: {}, loads: [{ ...hung, targets: 20 }, healthy] }),
+  // In these three, the first targets prove fast and have a second row, while most of the others are still untried.
   "a fast target beside many new ones, under a concurrency limit": {
     ...oneRelay({ key: "a", perTarget: {}, concurrency: 4, loads: [{ count: 50, takesMs: 200, targets: 40 }] }),
     endMs: 7_000,
@@ -24,6 +25,11 @@ export const EXAMPLES: Readonly<Record<string, Scenario>> = {
   "a fast target beside many new ones, under a global limit that exceeds the slots": {
     relays: [{ slots: 4 }],
     receivers: [{ key: "a", perTarget: {}, globalConcurrency: 10, loads: [{ count: 80, takesMs: 100, targets: 60 }] }],
+    endMs: 7_000,
+  },
+  "a fast target beside many new ones, under a rate limit that is never reached": {
+    relays: [{ slots: 4 }],
+    receivers: [{ key: "a", perTarget: {}, rate: 1_000, loads: [{ count: 80, takesMs: 100, targets: 60 }] }],
     endMs: 7_000,
   },
   "a target beside hung ones, after other receivers have taken the free slots": {
