@@ -52,7 +52,7 @@ describe("a broker on an ioredis cluster client", () => {
       const client = await openCluster(cleanup, host);
       const broker = redisBroker(client);
       const attempt = client.connect();
-      // An address needs no lookup, so the socket must end at once.
+      // With a host name, the socket must end during the lookup. An address has no lookup, so it ends at once.
       if (host === "localhost") await once(client, "connecting");
       endOldSocket(client);
       await assert.rejects(attempt, /Connection is aborted/);
@@ -61,6 +61,19 @@ describe("a broker on an ioredis cluster client", () => {
       assert.equal(await client.xlen("facts:retries"), 1);
     });
   }
+
+  it("publishes again after an abandoned attempt that began before the broker was created", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const client = await openCluster(cleanup, "localhost");
+    const attempt = client.connect();
+    await once(client, "connecting");
+    const broker = redisBroker(client);
+    endOldSocket(client);
+    await assert.rejects(attempt, /Connection is aborted/);
+    await failToSend(broker);
+    await send(broker, message("retried", { topic: "retries" }));
+    assert.equal(await client.xlen("facts:retries"), 1);
+  });
 
   it("leaves the client closed when the application disconnects it", async () => {
     await using cleanup = new AsyncDisposableStack();

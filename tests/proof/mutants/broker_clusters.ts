@@ -13,6 +13,7 @@ export const brokerClusterMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/redis/ioredis.ts", "tests/brokers/redis/cluster_client.test.ts", [
     ["Redis Cluster: a closed client stays closed", "hasOpenAttempt.get(client) && ", "", "leaves the client closed"],
     ["Redis Cluster: a client that gave up stays closed", ', "end"]', "]", "has given up"],
+    ["Redis Cluster: an earlier attempt is followed", 'ioredis.status === "connecting"', "false", "began before"],
   ]),
   ...mutantsOf("src/brokers/redis/subscription.ts", "tests/clusters/brokers/redis_sentinel.slow.test.ts", [
     ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],

@@ -127,6 +127,14 @@ export function singleDeliveryTests(backend: Backend): void {
       assert.doesNotMatch(overview, /and (possibly )?more/);
     });
 
+    it("is counted for each of its targets when the overview names only some keys", async () => {
+      const targets = () => ["eu", "us"];
+      await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
+      await fireAll(shop.outbox, orders("a", "b", "c", "d", "a", "b", "c", "d"));
+      await deliverPending(shop.outbox);
+      assert.match(await shop.read("overview"), /has 8 blocked keys, counting each target: a is .* and more\./);
+    });
+
     it("is blocked only for the target whose delivery died", async () => {
       const ship = receiver(Placed, "ship", (_order, { target }) => target === "eu" ? refuse() : undefined, {
         ...BLOCKING,
