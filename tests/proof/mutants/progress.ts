@@ -43,6 +43,7 @@ export const progressMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/delivery/admission/policy.ts", UNIT_TEST, [
     ["claims take turns", "byTurn(a.states.at(-1)!, b.states.at(-1)!)", "0", "each kind of claim its turn"],
+    ["only a kept slot changes the turns", "isLastSlotKept && ", "", "keeps a new target's turn"],
     ["targets take turns", "lastStart: target.lastStart", "lastStart: 0", "keeps a target's turn"],
   ]),
   ...mutantsOf("src/delivery/limits/limiter.ts", TEST, [

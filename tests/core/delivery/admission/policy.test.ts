@@ -201,6 +201,26 @@ it("keeps a target's turn until one of its rows starts, and puts a new target la
   assert.equal(next("new", "a", "b"), "a");
 });
 
+it("claims for a fast target out of turn when new ones have to leave the last slot free", () => {
+  const { quotas, run, start } = given({ hook: { ...fansOut, concurrency: 4 } });
+  run("hook", ["fast"], 1);
+  quotas("hook", names(20));
+  run("hook", ["fast"], 1);
+  for (const name of names(3)) start("hook", name, 1);
+  assert.deepEqual(quotas("hook", ["n3", "fast"], 1), { fast: 1 });
+});
+
+it("keeps a new target's turn while a fast one is running", () => {
+  const { quotas, run, start } = given({ hook: { ...fansOut, concurrency: 4 } });
+  const fast = ["a", "b", "c", "d"];
+  run("hook", fast, 1);
+  quotas("hook", names(20));
+  run("hook", names(3), 2_000);
+  run("hook", fast, 1);
+  for (const name of fast.slice(0, 3)) start("hook", name, 1);
+  assert.deepEqual(quotas("hook", ["d", "n3"], 1), { n3: 1 });
+});
+
 it("claims nothing for a rate-limited receiver that cannot start it", () => {
   const { plan, start } = given({ a: { concurrency: 1, rateLimit: { max: 9, per: { hours: 1 } } }, b: {} });
   start("a");
