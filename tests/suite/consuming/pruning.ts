@@ -154,7 +154,9 @@ export const pruningCases: Cases = {
     // A database with one connection serves nothing else meanwhile.
     if (second) assert.deepEqual(await retryParked(billing(given, () => {}, { storage: second })), []);
     gate.resolve();
-    assert.deepEqual([await receiving, given.logs.problems()], ["processed", []]);
+    assert.equal(await receiving, "processed");
+    // Behind PgBouncer, each storage warns of it once, and this may be the first use of the second one.
+    assert.deepEqual(given.logs.problems().filter((line) => !line.includes("probably a pooler")), []);
   },
 
   "retryParked prunes once per pruneEvery, and warns once of a lasting failure": aboutTime(async (given) => {
