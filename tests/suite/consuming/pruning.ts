@@ -155,7 +155,7 @@ export const pruningCases: Cases = {
     if (second) assert.deepEqual(await retryParked(billing(given, () => {}, { storage: second })), []);
     gate.resolve();
     assert.equal(await receiving, "processed");
-    // Behind PgBouncer, each storage warns of it once, and this may be the first use of the second one.
+    // Behind PgBouncer, each storage warns of it once, and this may be the second one's first claim.
     assert.deepEqual(given.logs.problems().filter((line) => !line.includes("probably a pooler")), []);
   },
 
