@@ -15,7 +15,8 @@ export const platformaticMutants: readonly Mutant[] = [
       "a silent producer of Platformatic is replaced",
       "this.#replace(producer);",
       ";",
-      "are replaced if their first host",
+      // The case of kafkajs cannot detect this mutant, and outlasts the shortened hang limit.
+      "(?<!kafkajs) are replaced if their first host",
       SILENT_HOST,
     ],
   ]),
