@@ -128,8 +128,11 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
   });
 }
 
-it("a Zod 4 union accepts its synchronous member, although an asynchronous one rejects", async () => {
-  assert.deepEqual(await validate(z.union([z.string().refine(rejecting), z.string()]), "a"), { value: "a" });
+it("a Zod 4 union keeps Zod's result when an asynchronous member rejects before a synchronous one", async () => {
+  const result = validate(z.union([z.string().refine(rejecting), z.string()]), "a");
+  // Before 4.7, Zod accepts the synchronous member and drops the other's promise. Since then, it awaits that promise.
+  if (z.core.version.minor < 7) assert.deepEqual(await result, { value: "a" });
+  else await assert.rejects(async () => await result, DOWN);
   await turn();
 });
 
