@@ -3,6 +3,14 @@ import { topics } from "../../suite/consuming/topics.ts";
 import { openLibsqlMemory } from "../../suite/outbox/open_libsql.ts";
 import { outboxSuite } from "../../suite/outbox/suite.ts";
 
-const harness = { name: "libSQL in memory", isSecondary: true, open: openLibsqlMemory };
+const harness = {
+  name: "libSQL in memory",
+  isSecondary: true,
+  open: openLibsqlMemory,
+  skip: [{
+    reason: "a database in memory has one connection, so retryParked cannot read beside the caller's transaction",
+    tests: ["pruning without a worker: retryParked leaves pruning to a call that is outside the caller's transactions"],
+  }],
+};
 
 describe(`consumers on ${harness.name}`, () => outboxSuite(harness, topics));
