@@ -161,9 +161,13 @@ export function prisma8Cases(): void {
 
     it("keeps receiving after a connection has failed Prisma's liveness check", async () => {
       await using app = await application();
+      let releasedAt = 0;
+      app.pool.on("release", () => releasedAt = performance.now());
       await app.db.transaction((trx) => app.place(trx, 1));
-      // Prisma checks a connection that has been idle for a second.
-      await takeTime(1100);
+      // Prisma checks a connection that has been idle for a second. The outbox uses one to watch for the commit.
+      await waitFor(() => app.pool.idleCount === app.pool.totalCount && performance.now() - releasedAt > 1100, {
+        what: "every connection to be idle for a second",
+      });
       const evictions: string[] = [];
       app.pool.on("release", (error) => error && evictions.push(error.message));
       app.pool.once("acquire", (client) => client.connection.stream.destroy());
