@@ -92,6 +92,7 @@ export interface RetryParkedOptions {
  * @returns the outcomes, in processing order
  * @throws the database's error if it is unreachable
  * @throws {MigrationsMissing} if the schema is too old; no handler has run
+ * @throws {Error} on SQLite, if it needs the write lock or connection that the caller's transaction holds
  * @throws {TypeError | RangeError} if the first argument is not a consumer, or an option is out of range
  *
  * @example Retry from a scheduled job
