@@ -8,7 +8,7 @@ const harness = {
   isSecondary: true,
   open: openLibsqlMemory,
   skip: [{
-    reason: "a database in memory has one connection, so retryParked cannot read beside the caller's transaction",
+    reason: "outbox.joining holds the write queue, which a database in memory also needs for reads",
     tests: ["pruning without a worker: retryParked leaves pruning to a call that is outside the caller's transactions"],
   }],
 };

@@ -130,8 +130,9 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
 
 it("a Zod 4 union keeps Zod's result when an asynchronous member rejects before a synchronous one", async () => {
   const result = validate(z.union([z.string().refine(rejecting), z.string()]), "a");
-  // Before 4.7, Zod accepts the synchronous member and drops the other's promise. Since then, it awaits that promise.
-  if (z.core.version.minor < 7) assert.deepEqual(await result, { value: "a" });
+  // Before 4.7, Zod accepts the synchronous member and drops the other's promise. From 4.7 on, it awaits that promise.
+  const { major, minor } = z.core.version;
+  if (major === 4 && minor < 7) assert.deepEqual(await result, { value: "a" });
   else await assert.rejects(async () => await result, DOWN);
   await turn();
 });

@@ -164,7 +164,8 @@ export function prisma8Cases(): void {
       let releasedAt = 0;
       app.pool.on("release", () => releasedAt = performance.now());
       await app.db.transaction((trx) => app.place(trx, 1));
-      // Prisma checks a connection that has been idle for a second. The outbox uses one to watch for the commit.
+      // Prisma checks only a connection that has been idle for a second. The outbox polls for the commit in the
+      // background, which restarts that time.
       await waitFor(() => app.pool.idleCount === app.pool.totalCount && performance.now() - releasedAt > 1100, {
         what: "every connection to be idle for a second",
       });
