@@ -12,7 +12,7 @@ permissions:
   contents: read
 
 env:
-  DENO_VERSION: 2.9.6
+  DENO_VERSION: 2.9.9
   NPM_VERSION: 12.2.3 # `npm stage` needs 11.15 or later
 
 jobs:

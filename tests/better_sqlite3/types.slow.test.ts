@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
 import { fileURLToPath } from "node:url";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { installTools } from "../../tools/install.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));

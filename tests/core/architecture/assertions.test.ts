@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { sourceFiles } from "../../support/source_files.ts";
 
 /** The calls in a file, each with its place as `path:line`. */

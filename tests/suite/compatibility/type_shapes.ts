@@ -1,6 +1,6 @@
 /** Records the structure of exported types, and compares today's types with a recording. */
 import { fileURLToPath } from "node:url";
-import ts from "typescript";
+import ts from "@typescript/typescript6";
 import { entryPoints } from "./entry_points.ts";
 
 /** A primitive, a literal, `*` (not compared), `@export` (another recorded shape), a union, or an object. */
