@@ -12,7 +12,7 @@ export type PackageManager = "Bun" | "Deno" | "npm" | "npm 12" | "pnpm 10" | "pn
 /** The others come with the runtimes. */
 const PACKAGES: Partial<Record<PackageManager, string>> = {
   "npm 12": "npm@12.2.3",
-  "pnpm 10": "pnpm@10.32.1",
+  "pnpm 10": "pnpm@10.34.11",
   "pnpm 12": "pnpm@12.31.0",
   "Yarn 1": "yarn@1.22.22",
   "Yarn 4": "@yarnpkg/cli-dist@4.19.0",

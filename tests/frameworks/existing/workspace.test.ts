@@ -17,7 +17,7 @@ const files: Files = {
   "package.json": manifest("shop", {
     workspaces: ["apps/*", "packages/*"],
     dependencies: { "@owed/outbox": "file:./vendor/owed.tar.gz" },
-    devDependencies: { "typescript": "6.0.3", "@types/node": "24" },
+    devDependencies: { "typescript": "7.1.2", "@types/node": "26" },
   }),
   "tsconfig.json": shop["tsconfig.json"]!,
   "packages/db/package.json": manifest("@shop/db", {
