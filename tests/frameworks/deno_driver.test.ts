@@ -11,6 +11,7 @@ import { aliasesOf, commandsOf } from "../install/guide.ts";
 import { buildPackage, freshClone, workspace } from "../install/project.ts";
 import { Terminal } from "../install/terminal.ts";
 import { freshDatabase } from "../support/databases.ts";
+import { readText } from "../support/source_files.ts";
 import { writeFiles } from "./application.ts";
 
 const SOURCES = {
@@ -30,6 +31,8 @@ const clone = await freshClone();
 await buildPackage(clone);
 const INSTALL = commandsOf("Deno", clone);
 const [REMOVE_ALIAS] = /^.*deno remove.*$/m.exec(INSTALL)!;
+
+const POSTGRES_3: string = JSON.parse(readText("package.json")).dependencies.postgres;
 
 type Manifest = "deno.json" | "package.json";
 
@@ -67,7 +70,7 @@ describe("a Deno project with Drizzle", { concurrency: 2 }, () => {
     describe(`and postgres.js 3 in its ${manifest}`, { concurrency: 1 }, () => {
       let project: Terminal;
       before(async () => {
-        project = await createProject(manifest, "^3.4.9");
+        project = await createProject(manifest, POSTGRES_3);
         await project.run(INSTALL);
       });
 
@@ -107,18 +110,23 @@ describe("a Deno project with Drizzle", { concurrency: 2 }, () => {
   }
 
   it("gets its own driver back from an upgrade, if it was installed with the alias", async () => {
-    const project = await createProject("deno.json", "^3.4.9");
+    const project = await createProject("deno.json", POSTGRES_3);
     await project.run(INSTALL.replace(REMOVE_ALIAS, ""));
     assert.equal(await drizzleDriver(project), "another driver", "Deno no longer needs the manual's step");
     await project.run(`rm -r owed\n${INSTALL}`);
     assert.equal(await drizzleDriver(project), "own driver");
   });
 
-  it("gets two drivers if it pins a version before 3.4.9, and one when it upgrades that", async () => {
+  it("is told by the manual which postgres.js 3 it needs", () => {
+    const [, minimum] = /it must be (\S+)\s+or\s+later/.exec(readText("docs/installation.md"))!;
+    assert.equal(`^${minimum}`, POSTGRES_3);
+  });
+
+  it("gets two drivers if it pins a version before the manual's minimum, and one when it upgrades that", async () => {
     const project = await createProject("deno.json", "3.4.5");
     await project.run(INSTALL);
     assert.equal(await drizzleDriver(project), "another driver");
-    await project.run("deno add npm:postgres@^3.4.9");
+    await project.run(`deno add npm:postgres@${POSTGRES_3}`);
     assert.equal(await drizzleDriver(project), "own driver");
   });
 

@@ -81,6 +81,9 @@ for (const name of process.argv.slice(2)) {
 }
 `.trimStart();
 
+/** The oldest postgres.js 3 that owed itself accepts. */
+const OWED_POSTGRES: string = JSON.parse(readText("package.json")).dependencies.postgres.replace("^", "");
+
 const clone = await freshClone();
 await run(workspace, "sh", "-ec", commandsOf("Build the package", clone));
 
@@ -88,7 +91,7 @@ await run(workspace, "sh", "-ec", commandsOf("Build the package", clone));
 async function createProject(manager: PackageManager, locked: Record<string, string>): Promise<Terminal> {
   const { program, lockfile } = MANAGERS[manager]!;
   const terminal = await terminalWith(manager);
-  const dependencies = { ...locked, "@types/node": "^24.0.0", typescript: "~5.9.0", vite: "^8.0.0" };
+  const dependencies = { ...locked, "@types/node": "^26.0.0", typescript: "~5.9.0", vite: "^8.0.0" };
   const imports = Object.fromEntries(
     Object.entries(dependencies).map(([name, range]) => [name, `npm:${name}@${range}`]),
   );
@@ -133,7 +136,7 @@ describe("an existing project", { concurrency: 2 }, () => {
       const { program, lockfile, frozen, exec, runtime } = MANAGERS[manager]!;
       const heading = nameOf(manager);
       // Deno raises an earlier postgres.js to the version that owed depends on, as limits.md says.
-      const locked = { hono: "4.7.8", postgres: manager === "Deno" ? "3.4.9" : "3.4.5" };
+      const locked = { hono: "4.7.11", postgres: manager === "Deno" ? OWED_POSTGRES : "3.4.5" };
       const registryRequests: unknown[] = [];
       const cleanup = new DisposableStack();
       let project: Terminal;
