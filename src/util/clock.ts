@@ -1,3 +1,4 @@
+import { scheduler } from "node:timers/promises";
 import type { Instant } from "./instant.ts";
 
 /**
@@ -30,6 +31,8 @@ export interface Timers {
 export interface RealTimers extends Pick<typeof globalThis, "setTimeout" | "clearTimeout"> {
   /** Monotonic time in milliseconds. */
   now(): number;
+  /** Resolves in the next turn of the event loop, after pending I/O. */
+  nextTurn(): Promise<void>;
 }
 
 /**
@@ -40,6 +43,8 @@ export const realTimers: RealTimers = {
   setTimeout: globalThis.setTimeout.bind(globalThis),
   clearTimeout: globalThis.clearTimeout.bind(globalThis),
   now: performance.now.bind(performance),
+  // Fake timers replace every form of `setImmediate`, perhaps before this module loads, but leave this equivalent alone.
+  nextTurn: scheduler.yield.bind(scheduler),
 };
 
 /** Sleeps in real time even under fake timers, for example between database polls. */

@@ -6,8 +6,7 @@
  * @module
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { getBuiltinModule, nextTick, versions } from "node:process";
-import nodeTimers from "node:timers";
+import { nextTick } from "node:process";
 import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { type Clock, realTimers } from "../../../src/util/clock.ts";
 import { Random } from "../random.ts";
@@ -15,13 +14,12 @@ import { turn } from "../../support/wait_for.ts";
 
 /** Far ahead of the database's clock, so that code which ignores the outbox's clock fails. */
 const EPOCH_MS = Date.UTC(2100, 0, 1);
-/** More than the library's longest chain of `setImmediate` calls. */
+/** More than the library's longest chain of `nextTurn` calls. */
 const TURNS_PER_EVENT = 4;
 const STORAGE_LATENCY_MS = 2;
 
-const canCountImmediates = "bun" in versions;
-/** How many `setImmediate` callbacks have yet to run, where they can be counted. */
-let immediates = 0;
+/** How many of the library's `nextTurn` calls have yet to resolve. */
+let turnsAwaited = 0;
 const current = new AsyncLocalStorage<Process | undefined>();
 
 class Timer {
@@ -80,7 +78,7 @@ export class Simulation {
 }
 
 function mayHaveImmediates(turnsSoFar: number): boolean {
-  return turnsSoFar < TURNS_PER_EVENT && (immediates > 0 || !canCountImmediates);
+  return turnsSoFar < TURNS_PER_EVENT && turnsAwaited > 0;
 }
 
 /** Resolves when no microtask is left, at half the cost of a turn of the event loop. */
@@ -195,17 +193,10 @@ Object.defineProperty(performance, "now", {
 // The library has already captured the real ones.
 Object.assign(realTimers, { setTimeout, clearTimeout, now: performance.now });
 
-// The library imports `setImmediate`, and only Bun can replace a built-in module's export. Counting its calls saves
-// the turns of the event loop in which nothing would run.
-if (canCountImmediates) {
-  const { mock } = getBuiltinModule("bun:test") as { mock: { module(name: string, exports: () => object): void } };
-  const setImmediate = (callback: (...args: unknown[]) => void, ...args: unknown[]): unknown => {
-    immediates++;
-    return nodeTimers.setImmediate(() => {
-      immediates--;
-      callback(...args);
-    });
-  };
-  const exports = { ...nodeTimers, default: nodeTimers, setImmediate };
-  mock.module("node:timers", () => exports);
-}
+// Counting the library's waits saves the turns of the event loop in which nothing would run.
+const { nextTurn } = realTimers;
+realTimers.nextTurn = async () => {
+  turnsAwaited++;
+  await nextTurn();
+  turnsAwaited--;
+};

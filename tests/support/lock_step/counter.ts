@@ -11,7 +11,7 @@
 import { VirtualTime } from "../virtual_time.ts";
 import { turn, withinHangLimit } from "../wait_for.ts";
 
-/** The client is waiting once nothing has been in transit for this many turns, which outlasts its `setImmediate`s. */
+/** The client is waiting once nothing has been in transit for this many turns, which outlasts its own waits for a turn. */
 const IDLE_TURNS = 8;
 
 /** Work that begins within this much virtual time after a call, such as a throttled notification, is charged to it. */
