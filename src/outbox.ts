@@ -22,6 +22,7 @@ import { recordSuccess } from "./maintenance/last_successes.ts";
 import { missedEventWatchOf } from "./maintenance/missed_events.ts";
 import { upkeepOf } from "./maintenance/tasks.ts";
 import type { Upkeep } from "./maintenance/upkeep.ts";
+import { requireSupportedNode } from "./util/node_version.ts";
 import { Observers } from "./util/observers.ts";
 import { completeStorage } from "./storage/contract/backend.ts";
 import { DatabaseCheck } from "./storage/connection/database_check.ts";
@@ -82,6 +83,7 @@ export interface CreateOutboxOptions<Client = unknown> {
  *
  * @throws {TypeError | RangeError} for a duplicate receiver key or event name, an unknown option, or a setting out of
  * range
+ * @throws {Error} on a Node older than 26
  *
  * @example In memory, for a test
  * ```ts
@@ -104,6 +106,7 @@ export function createOutbox<Client>(options: CreateOutboxOptions<Client>): Outb
 
 /** `createOutbox` with an injected clock, for tests. */
 export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock: Clock): Outbox<Client> {
+  requireSupportedNode();
   rejectUnknownOptions(options, OPTIONS, "build the outbox");
   const { name, receivers, events = [], settings = {} } = options;
   if (name !== undefined) requireOutboxName(name);
@@ -135,7 +138,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   const waker = new Waker(storage, resolved.notifyCoalesceMs, housekeeping);
   const observers = new Observers();
   const closing = new AbortController();
-  const hasEager = [...registry.receivers.values()].some(({ policy }) => policy.eager);
+  const hasEager = registry.receivers.values().some(({ policy }) => policy.eager);
   const core: Core<Client> = {
     name,
     storage,
@@ -193,7 +196,7 @@ function requireTasks(registry: Registry, tasks: TaskBackend | undefined): void 
     throw new TypeError("Cannot build the outbox: tasks must have a method enqueue");
   }
   if (tasks !== undefined) return;
-  const [first] = [...registry.receivers.values()].filter((receiver) => receiver.policy.site === "task");
+  const first = registry.receivers.values().find((receiver) => receiver.policy.site === "task");
   if (first === undefined) return;
   throw new TypeError(
     `Cannot build the outbox: receiver "${first.key}" has site "task", and no task backend is given in tasks`,
