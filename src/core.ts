@@ -169,6 +169,6 @@ export function listOutboxes(given: Outbox | Readonly<Record<string, Outbox>>, w
 
 /** The relay features that need extra database privileges. */
 export function needsOf({ settings, registry }: Pick<Core, "settings" | "registry">): RelayNeeds {
-  const limited = [...registry.receivers.values()].some(({ policy }) => hasGlobalLimits(policy.limits));
+  const limited = registry.receivers.values().some(({ policy }) => hasGlobalLimits(policy.limits));
   return { limited, prunes: settings.prune, ordered: registry.orderedKeys.length > 0 };
 }

@@ -14,7 +14,7 @@ export function stateChart(): string {
   const arrows = new Map<string, string[]>();
   for (const { from, action, to } of MOVES) {
     const arrow = `${from === "(none)" ? "[*]" : from} --> ${to}`;
-    arrows.set(arrow, [...arrows.get(arrow) ?? [], action]);
+    arrows.getOrInsert(arrow, []).push(action);
   }
   const ends = SETTLED.filter((status) => MOVES.some(({ to }) => to === status));
   return [

@@ -194,7 +194,7 @@ class KeyAllocator {
   of(text: string): string {
     const known = this.#given.get(text);
     if (known !== undefined) return known;
-    const taken = Object.fromEntries([...this.#given.values()].map((name) => [name, true]));
+    const taken = Object.fromEntries(this.#given.values().map((name) => [name, true]));
     const name = uniqueKey(text.replaceAll(INVALID_KEY_CHARACTERS, "_"), taken);
     this.#given.set(text, name);
     return name;

@@ -65,7 +65,7 @@ export function expandVariables(
       (reference, inner) => inherited(inner) || (expand(inner, [...outer, name]) ?? reference),
     );
   };
-  return new Map([...assignments.keys()].map((name) => [name, expand(name, [])!]));
+  return new Map(assignments.keys().map((name) => [name, expand(name, [])!]));
 }
 
 const BUN_REFERENCE = /\\\$|\$(?<bare>\w+)|\$\{(?<braced>\w+)(?::-(?<fallback>(?:\$\{\w+\}|[^}])*))?\}/g;

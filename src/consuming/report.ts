@@ -113,15 +113,12 @@ export async function callOnDead(
   const { onDead, timeoutMs } = consumer.policy;
   if (onDead === undefined) return;
   const dead = withCause({ consumer: consumer.name, messageId, topic, reason, error: unmaskedError, attempts }, cause);
-  const hook = (async () => void await onDead(dead))()
-    .catch(
-      (error) => {
-        log.error("onDead of consumer {consumer} failed with {error}; the message stays dead", {
-          consumer: consumer.name,
-          error: errorClass(error),
-        });
-      },
-    );
+  const hook = Promise.try(onDead, dead).catch((error) => {
+    log.error("onDead of consumer {consumer} failed with {error}; the message stays dead", {
+      consumer: consumer.name,
+      error: errorClass(error),
+    });
+  });
   if (await completesWithin(hook, timeoutMs)) return;
   log.error("onDead of consumer {consumer} is still running after {duration}; continuing without it", {
     consumer: consumer.name,

@@ -175,7 +175,7 @@ function* readings(exact: unknown, rounded: unknown): Readings {
   }
   if (unrounded.size === 0) return;
   // A union does not say which field it rejects. Try combinations, treating the elements of an array alike.
-  const fields = [...new Set([...unrounded.values()].map(fieldOf))].slice(0, Math.log2(MAX_TRIES));
+  const fields = [...new Set(unrounded.values().map(fieldOf))].slice(0, Math.log2(MAX_TRIES));
   for (let mask = 1; mask < 2 ** fields.length; mask++) {
     const chosen = fields.filter((_, bit) => mask & (1 << bit));
     yield merge(exact, rounded, (path) => unrounded.has(idOf(path)) && !chosen.includes(fieldOf(path)));

@@ -71,7 +71,7 @@ export function buildRegistry(listed: readonly Receiver[], more: readonly AnyEve
   const listening = (name: string) =>
     [...receivers.values()].filter((receiver) => listensTo(receiver, events.get(name)!));
   // Built after all events are known, so `anyEvent` receivers also get events listed after them.
-  const byEvent = new Map([...events.keys()].map((name) => [name, listening(name)]));
+  const byEvent = new Map(events.keys().map((name) => [name, listening(name)]));
   const durableKeys = listed.filter((r) => r.policy.mode === "durable").map((r) => r.key);
   return {
     events,

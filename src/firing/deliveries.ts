@@ -86,7 +86,7 @@ function warnIfNeverKeyed(core: Core, receiver: Receiver): void {
   warnOnce(core, "no ordering key", receiver.key, () => {
     // A publisher of every event is ordered by default, in case any event has a key.
     if (receiver.policy.publishes !== undefined && listensToAll(receiver)) return;
-    if ([...core.registry.events.values()].some((event) => event.key && listensTo(receiver, event))) return;
+    if (core.registry.events.values().some((event) => event.key && listensTo(receiver, event))) return;
     log.warn(
       "receiver {receiver} is ordered, but none of its events has a key, so they may arrive in any order; give event() " +
         "the option key, or remove ordered",

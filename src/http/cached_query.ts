@@ -57,7 +57,7 @@ export class CachedQuery<T> {
   }
 
   #start(now: number): void {
-    const result = (async () => await this.#query())();
+    const result = Promise.try(() => this.#query());
     const inFlight = this.#inFlight = { result, since: now };
     result.then((result) => this.#last = { result, at: performance.now() }, () => this.#last = undefined).finally(
       () => {

@@ -72,7 +72,7 @@ export async function checkReadiness(
  * probe would then pass during each attempt, and one pass is enough for a rollout to continue.
  */
 function findRejectedConsumer({ liveness }: Core): string | undefined {
-  const outage = [...liveness.brokerOutages.values()].find(({ endedByCredentials }) => endedByCredentials);
+  const outage = liveness.brokerOutages.values().find(({ endedByCredentials }) => endedByCredentials);
   return outage && describeOutage(outage);
 }
 

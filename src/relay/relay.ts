@@ -161,10 +161,10 @@ async function runLoops(
     const watchdog = liveness.begin("upkeep");
     maintenance = supervise(watchdog, runMaintenance(core, loop.pipeline, { ...options, signal }, watchdog));
     // Precedes the first claim, so that a failure leaves no leases.
-    await untilAborted((async () => await onReady())(), options.signal);
+    await untilAborted(Promise.try(onReady), options.signal);
     // Eager delivery leaves part of a receiver's limits to older rows once it sees a relay's heartbeat, so the first
     // one is written at once.
-    if ([...core.registry.receivers.values()].some(({ policy }) => policy.eager && policy.limits)) {
+    if (core.registry.receivers.values().some(({ policy }) => policy.eager && policy.limits)) {
       void heartbeat.beat();
     }
     void heartbeat.run();

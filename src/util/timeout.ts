@@ -12,7 +12,7 @@ export function withTimeout<R, Late>(
 ): Promise<R | Late> {
   // Runs for every statement, so it avoids the extra promises of `Promise.race` and `finally`.
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => resolve((async () => await onTimeout())()), ms);
+    const timer = setTimeout(() => resolve(Promise.try(onTimeout)), ms);
     work.then((result) => {
       clearTimeout(timer);
       resolve(result);

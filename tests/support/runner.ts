@@ -72,7 +72,7 @@ function whyNothingRan(jobCount: number): string {
 /** Plans a job for each process, and starts the servers that the jobs need. */
 async function prepareJobs(): Promise<TestJob[]> {
   const { files, titles } = await findTests(options.paths);
-  const pattern = (options.filter === undefined ? titles : [options.filter])?.map(escapeRegExp).join("|");
+  const pattern = (options.filter === undefined ? titles : [options.filter])?.map(RegExp.escape).join("|");
   const bun = options.bunVersion === undefined ? bunPath : installBun(options.bunVersion);
   const jobs: TestJob[] = [];
   for (const suite of options.suites) {
@@ -96,10 +96,6 @@ async function prepareJobs(): Promise<TestJob[]> {
     }
   }
   return jobs;
-}
-
-function escapeRegExp(text: string): string {
-  return text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");
 }
 
 /** Starts with the jobs that have many files, many shared cases or a slow file, so that the workers finish together. */

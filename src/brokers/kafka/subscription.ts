@@ -98,7 +98,7 @@ export function kafkaSubscription(
         try {
           await consumeQueue(open, queue, {
             ...work,
-            onOutage: (cause) => onOutage?.([...outages.set(queue, cause).values()].find(Boolean) ?? null),
+            onOutage: (cause) => onOutage?.(outages.set(queue, cause).values().find(Boolean) ?? null),
           });
         } catch (error) {
           failed.abort();

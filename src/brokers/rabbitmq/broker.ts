@@ -328,7 +328,7 @@ class Sender {
     const text = `its channel has ended (${reason})`;
     // Resend other messages only if the rejected one is identified. Otherwise it could close each new channel in a
     // loop.
-    const isKnown = [...this.#waiting.values()].some(rejectionOf);
+    const isKnown = this.#waiting.values().some(rejectionOf);
     this.ended ??= isKnown ? new ClosedByOtherMessage(text) : unavailable(this.#name, cause, text);
     for (const [confirmed, message] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
   }

@@ -198,7 +198,7 @@ function bodyOf(fields: ReadonlyMap<string, unknown>): Uint8Array {
   const encoded = fields.get(BASE64_BODY);
   if (encoded !== undefined) return Buffer.from(textOf(encoded), "base64");
   // Headers without a body, such as a binary-mode CloudEvent without data.
-  const hasOnlyMetadata = [...fields.keys()].every((name) => ["id", "key", "headers", "content-type"].includes(name));
+  const hasOnlyMetadata = fields.keys().every((name) => ["id", "key", "headers", "content-type"].includes(name));
   if (fields.has("headers") && hasOnlyMetadata) return new Uint8Array();
   // An entry in another format. Keep all fields, so that it gets a distinct digest and can be inspected when dead.
   return encoder.encode(JSON.stringify(Object.fromEntries([...fields].map(([name, value]) => [name, textOf(value)]))));

@@ -132,7 +132,7 @@ export class Admission {
     if (this.suspending.size === 0) return false;
     const { state, firstRow } = queue;
     const target = state.targetOf(firstRow);
-    return [...this.suspending.values()].some(([suspensions, circuit]) =>
+    return this.suspending.values().some(([suspensions, circuit]) =>
       suspensions === this.options.suspensions
         ? circuit === state.circuit
         : suspensions === state.targetSuspensions && circuit === target

@@ -214,7 +214,7 @@ export class LeaseRenewer {
   /** While a busy claim's lease has lapsed, the worker could claim that row again and repeat its work. */
   #endOutageUnlessLapsed(): void {
     const now = performance.now();
-    if ([...this.#busyUntil.keys()].some(({ renewedAt, leaseMs }) => now >= renewedAt + leaseMs)) return;
+    if (this.#busyUntil.keys().some(({ renewedAt, leaseMs }) => now >= renewedAt + leaseMs)) return;
     this.#failing = false;
     this.#outage?.clear(this);
   }

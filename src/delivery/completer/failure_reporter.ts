@@ -224,7 +224,7 @@ async function callOnFailure(
     // The stored text, which also explains an expired `giveUpAfter`.
     error: stored,
   };
-  const calling = (async () => void await onFailure(withCause(failure, thrownBy(outcome))))().catch((error) => {
+  const calling = Promise.try(onFailure, withCause(failure, thrownBy(outcome))).catch((error) => {
     log.error("onFailure of receiver {receiver} failed with {error}; the delivery is unaffected", {
       receiver: receiverKey,
       error: errorClass(error),

@@ -38,7 +38,7 @@ export async function runMiddleware(
     return entering;
   };
 
-  const returned = (async () => await hook(attempt.context!, next))().then(
+  const returned = Promise.try(hook, attempt.context!, next).then(
     (value: unknown) => {
       if (!called) attempt.end({ kind: "failed", error: countsAsThrown(value) ? value : neverCalled() });
     },

@@ -89,7 +89,7 @@ export class Ledger {
         if (rate) this.#charges.set(row, { key, rate, atMs, monotonicAt });
       }
     }
-    const isReached = [...results.values()].some((result) => result.isReached);
+    const isReached = results.values().some((result) => result.isReached);
     return { rows: rows.filter((row) => admitted.has(row)), firsts, isReached };
   }
 

@@ -139,7 +139,7 @@ export class Limiter {
     while (true) {
       const quotas = allocate((target) => Math.min(this.#localRoom(receiver, target), left.get(target) ?? Infinity));
       const isUnread = (target: string): boolean => !left.has(target);
-      if (limits === undefined || !isGlobal(limits) || ![...quotas.keys()].some(isUnread)) return { quotas, lapsed };
+      if (limits === undefined || !isGlobal(limits) || !quotas.keys().some(isUnread)) return { quotas, lapsed };
       // If the first targets leave room unused, the others may be full too, and are read together.
       const unread = left.size === 0 ? [...quotas.keys()] : candidates.filter(isUnread);
       const keys = unread.map((target) => targetKey(key, target));

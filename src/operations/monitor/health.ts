@@ -71,7 +71,7 @@ export async function outboxHealth(
   return {
     ...health,
     oldestOwedSince: dateOrNull(health.oldestOwedSince),
-    blockedKeys: [...blocked.values()].reduce((sum, { keys }) => sum + keys, 0),
+    blockedKeys: blocked.values().reduce((sum, { keys }) => sum + keys, 0),
     receivers: health.receivers.map((one: ReceiverHealthRecord) => ({
       ...one,
       oldestOwedSince: dateOrNull(one.oldestOwedSince),

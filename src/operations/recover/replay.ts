@@ -232,7 +232,7 @@ async function warnIfEarly(
   options: ReplayEventsOptions,
   chosen: ChosenTargets | undefined,
 ): Promise<void> {
-  if ([...core.registry.receivers.values()].every(({ policy }) => policy.due === undefined)) return;
+  if (core.registry.receivers.values().every(({ policy }) => policy.due === undefined)) return;
   for (const receiver of (await previewReplay(core, eventIds, options, chosen)).early) {
     log.warn("replay ignores the due time of receiver {receiver}, which may run early; set respectDue", { receiver });
   }

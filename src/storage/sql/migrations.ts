@@ -96,7 +96,7 @@ export function expectedSchemaObjects(migrations: readonly { readonly sql: strin
   return [
     ...tables.flatMap(([table, columns]) => [
       `table ${table}`,
-      ...[...columns!.matchAll(COLUMN)].map(([, column]) => `column ${table}.${column}`),
+      ...columns!.matchAll(COLUMN).map(([, column]) => `column ${table}.${column}`),
     ]),
     ...all(new RegExp(`alter table ${NAME} add column (\\w+)`, "g")).map(([table, name]) => `column ${table}.${name}`),
     ...[...indexes].map((index) => `index ${index}`),

@@ -47,7 +47,7 @@ export class Checker {
   }
 
   report(rule: string, example: string): void {
-    this.#examples.set(rule, [...this.#examples.get(rule) ?? [], example]);
+    this.#examples.getOrInsert(rule, []).push(example);
   }
 
   /** Looks for the cause of each long wait. Call this while the incident lasts. */

@@ -130,7 +130,7 @@ export class MysqlMigrator {
     const run = async (script: string): Promise<void> => {
       for (const statement of script.split(";\n").filter((part) => part !== "")) {
         // Creating a table needs the privilege even if it exists.
-        if ([...objectsCreatedBy(statement).keys()].some((table) => existing.objects.has(`table ${table}`))) continue;
+        if (objectsCreatedBy(statement).keys().some((table) => existing.objects.has(`table ${table}`))) continue;
         await this.#retryWhileLocked(`run ${statement.split(" (")[0]}`, () => session.execute(raw(statement)));
       }
     };

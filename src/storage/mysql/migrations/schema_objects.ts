@@ -12,11 +12,13 @@ const INDEX = /^ {2}(?:(primary) key|(?:unique )?index (\w+)) /gm;
 
 /** The objects that the SQL creates, by table. Expects one column or index per line, indented by two spaces. */
 export function objectsCreatedBy(script: string): Map<string, string[]> {
-  return new Map([...script.matchAll(TABLE)].map(([, table, body]) => [table!, [
-    `table ${table}`,
-    ...[...body!.matchAll(COLUMN)].map(([, name]) => `column ${table}.${name}`),
-    ...[...body!.matchAll(INDEX)].map(([, primary, name]) => `index ${table}.${primary ?? name}`),
-  ]]));
+  return new Map(
+    script.matchAll(TABLE).map(([, table, body]) => [table!, [
+      `table ${table}`,
+      ...body!.matchAll(COLUMN).map(([, name]) => `column ${table}.${name}`),
+      ...body!.matchAll(INDEX).map(([, primary, name]) => `index ${table}.${primary ?? name}`),
+    ]]),
+  );
 }
 
 /** The objects under the outbox's names that this user can see. An invisible index is of no use, and is omitted. */
