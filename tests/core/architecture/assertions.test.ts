@@ -33,6 +33,35 @@ function assertsInCleanup(call: ts.CallExpression): boolean {
   return /^(t\.)?after(Each)?$/.test(call.expression.getText()) && /\bassert/.test(call.getText());
 }
 
+/**
+ * A property that nobody awaits checks nothing, and the types allow that. So the call must be awaited where it stands,
+ * as must each call of a function in the same file that leads to it.
+ */
+function dropsProperty(call: ts.CallExpression): boolean {
+  return !ts.isAwaitExpression(call.parent) && runsProperty(call);
+}
+
+function runsProperty(node: ts.Node, entered = new Set<ts.Node>()): boolean {
+  if (!ts.isCallExpression(node)) return false;
+  const name = node.expression.getText();
+  if (/^fc\.(assert|sample|statistics)$/.test(name)) return true;
+  const leadsToProperty = (inner: ts.Node): boolean =>
+    runsProperty(inner, entered) || ts.forEachChild(inner, leadsToProperty) === true;
+  const callee = functionNamed(name, node.getSourceFile());
+  if (callee === undefined || entered.has(callee)) return false;
+  entered.add(callee);
+  return leadsToProperty(callee);
+}
+
+/** The async function of this name, at any depth. */
+function functionNamed(name: string, node: ts.Node): ts.Node | undefined {
+  const value = ts.isVariableDeclaration(node) ? node.initializer : ts.isFunctionDeclaration(node) ? node : undefined;
+  const isAsync = value !== undefined && ts.isFunctionLike(value) &&
+    (ts.getCombinedModifierFlags(value) & ts.ModifierFlags.Async) !== 0;
+  if (isAsync && (node as ts.NamedDeclaration).name?.getText() === name) return value;
+  return ts.forEachChild(node, (child) => functionNamed(name, child));
+}
+
 const RULES = [
   {
     title: "rejects and throws name the error that they expect",
@@ -54,6 +83,20 @@ const RULES = [
     wrong: ["afterEach(() => assert.ok(done))", "after(assertClosed)"],
     right: ["afterEach(() => pool.end())"],
   },
+  {
+    title: "properties are awaited",
+    isFault: dropsProperty,
+    candidates: /\bfc\./,
+    wrong: [
+      "fc.assert(property)",
+      "void fc.assert(property)",
+      "cases.forEach(() => fc.assert(property))",
+      "const values = fc.sample(anyText)",
+      "async function holds() { await fc.assert(property) } holds()",
+      "const holds = async () => await fc.assert(property); async function all() { await holds() } all()",
+    ],
+    right: ["await fc.assert(fc.property(anyText, f))", "async function holds() { await fc.assert(p) } await holds()"],
+  },
 ];
 
 describe("assertions can fail", () => {
@@ -68,4 +111,9 @@ describe("assertions can fail", () => {
       assert.deepEqual(files.flatMap(({ path, text }) => faultsIn(path, text)), []);
     });
   }
+
+  it("fast-check is imported only as fc, the name that these rules know", () => {
+    const imports = files.flatMap(({ text }) => text.match(/^.*\bfrom "fast-check";$/gm) ?? []);
+    assert.deepEqual(new Set(imports), new Set(['import * as fc from "fast-check";']));
+  });
 });

@@ -18,6 +18,7 @@ import { pauseMutants } from "./pauses.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
 import { progressMutants } from "./progress.ts";
+import { propertyMutants } from "./properties.ts";
 import { erasureMutants } from "./erasure.ts";
 import { retryMutants } from "./retry.ts";
 import { ruleMutants } from "./rules.ts";
@@ -44,6 +45,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...pauseMutants,
   ...previewMutants,
   ...progressMutants,
+  ...propertyMutants,
   ...retryMutants,
   ...dismissMutants,
   ...erasureMutants,
