@@ -8,12 +8,11 @@
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, dirname, join } from "node:path";
+import { join } from "node:path";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
 import manifest from "../package.json" with { type: "json" };
 import { VERSION } from "../src/version.ts";
-import { nodePath } from "../tests/support/node.ts";
 import { bunPath, installTools } from "../tools/install.ts";
 import { installedBytes } from "./harness/installed_bytes.ts";
 import { median } from "./harness/statistics.ts";
@@ -46,8 +45,6 @@ const archive = join(root, `owed-${VERSION}.tar.gz`);
 const rounds = Number(process.argv[2] ?? 21);
 if (!Number.isInteger(rounds) || rounds < 1) throw new RangeError("Expected a positive number of rounds");
 installTools();
-// npm chooses versions by their `engines`, so it must run on a supported Node.
-process.env.PATH = `${dirname(nodePath())}${delimiter}${process.env.PATH}`;
 
 const workspace = mkdtempSync(join(tmpdir(), "owed-import-"));
 try {
@@ -63,12 +60,12 @@ try {
 
   compareTimes("Deno start-up", [Deno.execPath(), "run", "-A", "app.ts"], ...installWithDeno());
   compareTimes("Bun start-up", [bunPath, "app.ts"], owed, boss);
-  compareTimes("Node start-up", [nodePath(), "app.ts"], owed, boss);
+  compareTimes("Node start-up", ["node", "app.ts"], owed, boss);
 
   const compiler = (["typescript", "@types/node"] as const).map((name) => `${name}@${manifest.devDependencies[name]}`);
   for (const folder of [owed, boss]) run(folder, ["npm", "install", "--no-audit", ...compiler]);
   const flags = ["--noEmit", "--strict", "--skipLibCheck", "--module", "nodenext", "--types", "node"];
-  compareTimes("tsc", [nodePath(), "node_modules/typescript/bin/tsc", ...flags, "app.ts"], owed, boss);
+  compareTimes("tsc", ["node", "node_modules/typescript/bin/tsc", ...flags, "app.ts"], owed, boss);
 } finally {
   rmSync(workspace, { recursive: true, force: true });
 }

@@ -35,7 +35,7 @@ function npm(args: string[]): void {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     // A machine with Deno alone. Install scripts would need Node.
-    const flags = ["run", "--quiet", "-A", "--no-config", "--no-lock", "npm:npm@11.19.1", "--ignore-scripts"];
+    const flags = ["run", "--quiet", "-A", "--no-config", "--no-lock", "npm:npm@12.2.3", "--ignore-scripts"];
     execFileSync(execPath, [...flags, ...args], options);
   }
 }

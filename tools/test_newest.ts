@@ -8,7 +8,6 @@ import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } 
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import process from "node:process";
-import { hasMicromamba } from "../tests/support/conda.ts";
 
 const ORMS = "tests/suite/adapters/orms";
 
@@ -24,7 +23,7 @@ const RANGES: Readonly<Record<string, string>> = {
 };
 
 /** Only the tests and the build call these, so they stay pinned. */
-const TEST_TOOLS = /^(@types\/.*|@sinonjs\/fake-timers|esbuild|fast-check|playwright-core|typescript)$/;
+const TEST_TOOLS = /^(@types\/.*|@sinonjs\/fake-timers|esbuild|fast-check|playwright-core|typescript|@typescript\/.*)$/;
 
 /** Drizzle's quick start installs its release candidate, so the ORMs' tests run on that too. */
 const DRIZZLE: readonly string[] = ["drizzle-orm", "drizzle-kit"];
@@ -91,7 +90,6 @@ try {
   requireNewestPrisma();
   const isFullRun = Deno.args.length === 0;
   const tests = isFullRun ? [...GUARD_TESTS, ...ORM_TESTS, ...LIBRARY_TESTS] : Deno.args;
-  installNewestNode();
   runTests(tests);
   if (isFullRun) runTests([...NODE_TESTS, "--node"]);
   const ormTests = ORM_TESTS.filter((file) => tests.some((part) => file.includes(part)));
@@ -140,16 +138,6 @@ function requireNewestPrisma(): void {
   const tested = installedVersion(join(copy, ORMS), "@prisma/orm-postgres");
   if (parseInt(newest) <= parseInt(tested)) return;
   throw new Error(`Cannot test Prisma ${newest}: @prisma/orm-postgres is at ${tested}; add the new client to ${ORMS}`);
-}
-
-/** Node's makers do not publish it on npm. */
-function installNewestNode(): void {
-  if (process.env.OWED_TEST_NODE || !hasMicromamba()) return;
-  const prefix = join(copy, ".node");
-  const source = ["--override-channels", "--channel", "conda-forge"];
-  execFileSync("micromamba", ["create", "--quiet", "--yes", "--prefix", prefix, ...source, "nodejs"]);
-  const node = process.env.OWED_TEST_NODE = join(prefix, "bin/node");
-  console.log(`Installed node ${execFileSync(node, ["--version"], { encoding: "utf8" }).trim()}`);
 }
 
 /** Installs the release candidates of these ORM packages' next major versions. Returns false if there are none. */

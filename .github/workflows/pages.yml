@@ -20,6 +20,9 @@ jobs:
           persist-credentials: false
       - id: pages
         uses: actions/configure-pages@v6
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: npm ci --prefix tools --no-audit --no-fund
       - run: tools/node_modules/.bin/deno task docs
         env:

@@ -50,7 +50,7 @@ jobs:
           fi
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - run: npm install --global "npm@$NPM_VERSION"
       - name: Check npm's credentials, which a dry run does not
@@ -96,7 +96,7 @@ jobs:
           name: package
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
           registry-url: https://registry.npmjs.org
       - run: npm install --global "npm@$NPM_VERSION"
       - name: Stage the package

@@ -49,7 +49,7 @@ jobs:
     timeout-minutes: ${{ inputs.release && 360 || 45 }}
     container:
       # The tests install Debian's brokers and Chromium. Ubuntu ships Chromium only as a snap.
-      image: node:24-bookworm
+      image: node:26-bookworm
       # The tests kill process trees, so something must reap orphans. Postgres and Chromium need shared memory.
       options: --init --shm-size=2g
     steps:
@@ -63,6 +63,17 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-java@v6 # for Kafka and Debezium
+        with:
+          distribution: temurin
+          java-version: 25
+      - name: Install Maven, which downloads them
+        env:
+          VERSION: 3.10.3
+        run: |
+          central=https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven
+          curl --fail --silent --show-error "$central/$VERSION/apache-maven-$VERSION-bin.tar.gz" | tar -xz -C /opt
+          echo "/opt/apache-maven-$VERSION/bin" >>"$GITHUB_PATH"
       - run: bash .ci/run --only "$TASK"
         env:
           TASK: ${{ matrix.task }}

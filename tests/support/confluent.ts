@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { env } from "node:process";
 import { installCondaPackage } from "./conda.ts";
 import { installPackage } from "./debian.ts";
-import { nodePath } from "./node.ts";
+import { runtimePath } from "./processes.ts";
 
 const PACKAGE = "@confluentinc/kafka-javascript";
 /** Set `OWED_TEST_CONFLUENT` to test another release, such as 1.9.0, the oldest that is supported. */
@@ -23,11 +23,13 @@ export function librdkafkaPrefix(): string {
   return installCondaPackage("librdkafka", LIBRDKAFKA_VERSION);
 }
 
-/** Builds Confluent's Kafka client for `nodePath()`, once for all checkouts on this machine, and returns its folder. */
+/** Builds Confluent's Kafka client for Node, once for all checkouts on this machine, and returns its folder. */
 export function confluentClientPath(): string {
   const library = librdkafkaPrefix();
-  const node = dirname(dirname(execFileSync(nodePath(), ["--print", "process.execPath"], { encoding: "utf8" })));
-  const folder = join(dirname(library), `confluent-${CLIENT_VERSION}-${basename(node)}`);
+  const askNode = (expression: string): string =>
+    execFileSync(runtimePath("node"), ["--print", expression], { encoding: "utf8" }).trim();
+  const node = dirname(dirname(askNode("process.execPath")));
+  const folder = join(dirname(library), `confluent-${CLIENT_VERSION}-node-${askNode("process.version")}`);
   if (!existsSync(join(folder, ".installed"))) {
     for (const name of ["g++", "make", "python3"]) {
       installPackage({ name, aptPackage: name, program: `/usr/bin/${name}` });

@@ -15,11 +15,12 @@ export const NODE_FLAGS = [
 /** The runtime that runs this test. */
 export const thisRuntime: Runtime = versions.bun ? "bun" : versions.deno ? "deno" : "node";
 
-/** The path of a runtime's executable. Outside the test tasks, only the current runtime's is known. */
+/** A runtime's executable. Node is the system's; outside the test tasks, only the current one of the others is known. */
 export function runtimePath(runtime: Runtime): string {
   const named = env[`OWED_TEST_${runtime.toUpperCase()}`];
   if (named) return named;
   if (runtime === thisRuntime) return execPath;
+  if (runtime === "node") return "node";
   throw new Error(
     `OWED_TEST_${runtime.toUpperCase()} must be set, and the tasks set it: run \`deno task test <file>\``,
   );

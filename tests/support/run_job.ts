@@ -11,9 +11,8 @@ import { bunPath } from "../../tools/install.ts";
 import { KEEP_FREED_MEMORY } from "./allocator.ts";
 import { temporaryFile } from "./databases.ts";
 import { readJunit } from "./junit.ts";
-import { nodePath } from "./node.ts";
 import type { TestGroup } from "./plan.ts";
-import { NODE_FLAGS, type Runtime } from "./processes.ts";
+import { NODE_FLAGS, type Runtime, runtimePath } from "./processes.ts";
 
 export interface TestJob extends TestGroup {
   readonly runtime: Runtime;
@@ -124,7 +123,7 @@ function testCommand(runtime: Runtime, bun: string, report: string, titles: stri
       ];
     case "node":
       return [
-        nodePath(),
+        runtimePath("node"),
         ...NODE_FLAGS,
         "--test",
         ...["--test-reporter=spec", "--test-reporter-destination=stdout"],

@@ -2,17 +2,15 @@
  * Compiles the entry points of deno.json to JavaScript and declaration files.
  *
  * Package managers run this folder's scripts where Deno may be missing: hence plain JavaScript, not `deno pack`.
- * They use the system's Node, even for a Deno or Bun project. esbuild and tsc work on Node 18, which Debian 12
- * and Ubuntu 24.04 ship, while rolldown needs 20.19 and tsdown 22.18.
+ * They may run inside node_modules, where Node refuses TypeScript.
  * @module
  */
-import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { runTool } from "./run_tool.mjs";
 
 /** The repository's folder, which must be the working directory. */
-export const root = fileURLToPath(new URL("../..", import.meta.url));
+export const root = resolve(import.meta.dirname, "../..");
 
 const readJson = (name) => JSON.parse(readFileSync(join(root, name), "utf8"));
 
@@ -24,7 +22,9 @@ export const entryPoints = readJson("deno.json").exports;
 
 const ESBUILD = { name: "esbuild", version: sourceManifest.devDependencies.esbuild, executable: "esbuild" };
 const TSC = { name: "typescript", version: sourceManifest.devDependencies.typescript, executable: "tsc" };
-const TSC_OPTIONS = ["--ignoreConfig", "--module", "nodenext", "--target", "es2023", "--lib", "esnext"];
+/** Not `esnext`, which keeps `using`. The Deno of Supabase's Edge Functions cannot parse that. */
+const TARGET = "es2025";
+const TSC_OPTIONS = ["--ignoreConfig", "--module", "nodenext", "--target", TARGET, "--lib", "esnext"];
 
 /** With this line in the declarations, applications need no `lib` setting. */
 const DISPOSABLE_LIB = '/// <reference lib="esnext.disposable" />\n';
@@ -47,7 +47,7 @@ export function compile(folder) {
 /** Loading a file per source module would double the import time. Entry points share chunks, and so their state. */
 function bundle(folder) {
   runTool(ESBUILD, [
-    ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", "--target=es2023"],
+    ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", `--target=${TARGET}`],
     // The application's tsconfig.json may be in a parent folder.
     ...[`--outdir=${folder}`, "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
     ...Object.values(entryPoints),
@@ -92,12 +92,6 @@ function restoreClassNames(text) {
 /** The absolute paths of the declaration files that the entry points import, directly or not. */
 function reachableDeclarations(folder) {
   const roots = Object.values(entryPoints).map((entry) => resolve(folder, `${entry.slice(0, -".ts".length)}.d.ts`));
-  // Not a pipe: under Bun, tsc can exit before it has written the whole list to one.
-  const listPath = join(folder, "declarations.txt");
-  const list = openSync(listPath, "w");
-  runTool(TSC, [...TSC_OPTIONS, "--listFilesOnly", ...roots], list);
-  closeSync(list);
-  const lines = readFileSync(listPath, "utf8").trim().split("\n");
-  rmSync(listPath);
+  const lines = runTool(TSC, [...TSC_OPTIONS, "--listFilesOnly", ...roots], "pipe").trim().split("\n");
   return new Set(lines.map((line) => resolve(line.trim())));
 }

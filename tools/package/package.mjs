@@ -12,8 +12,8 @@ import process from "node:process";
 import { compile, entryPoints, root, sourceManifest } from "./compile.mjs";
 import { runTool } from "./run_tool.mjs";
 
-/** Writes the archive, even on a machine that has only Deno or Bun. This version runs on Node 18. */
-const NPM = { name: "npm", version: "10.9.4", executable: "npm" };
+/** Writes the archive, even on a machine that has only Deno or Bun. */
+const NPM = { name: "npm", version: "12.2.3", executable: "npm" };
 
 /** Not `dist` or `lib`, which projects leave out of their commits and images. */
 const CODE = "esm";

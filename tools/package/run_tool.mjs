@@ -12,12 +12,13 @@ import process from "node:process";
  *
  * @param {{ name: string, version: string, executable: string }} tool
  * @param {string[]} args
- * @param {number | "ignore"} output where it prints. The default is standard error, because scripts read the output
- * of `npm pack`.
+ * @param {number | "ignore" | "pipe"} output where it prints. The default is standard error, because scripts read the
+ * output of `npm pack`.
+ * @returns {string | null} the output, if it is piped
  */
 export function runTool(tool, args, output = 2) {
   const [command, ...prefix] = commandFor(tool);
-  execFileSync(command, [...prefix, ...args], { stdio: ["ignore", output, 2] });
+  return execFileSync(command, [...prefix, ...args], { stdio: ["ignore", output, 2], encoding: "utf8" });
 }
 
 /** If the tool is not installed, the calling package manager fetches it. */

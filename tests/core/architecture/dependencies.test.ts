@@ -80,7 +80,8 @@ describe("dependencies", () => {
       sourceFiles("mod.ts", "relay.ts", "src", "tests", "bench", "examples", "tools")
         .flatMap((file) => importsOf(file).map(({ specifier }) => packageOf(specifier))),
     );
-    const idle = Object.keys(all).filter((name) => !name.startsWith("@types/") && !imported.has(name));
+    // The build and the check run TypeScript as a program.
+    const idle = Object.keys(all).filter((name) => !/^(@types\/|typescript$)/.test(name) && !imported.has(name));
     assert.deepEqual(idle, [], "Take it out of package.json");
   });
 
