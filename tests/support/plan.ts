@@ -14,7 +14,6 @@ export interface TestGroup {
 
 /** Files that take long, and repeat cases on another driver or check what few changes affect. `--rest` runs them. */
 export const LEFT_TO_REST: readonly string[] = [
-  "tests/core/compatibility/types.test.ts",
   "tests/core/consuming/bun_sqlite.bun.test.ts",
   "tests/core/delivery/breaker/comparison.test.ts",
   "tests/core/firing/cycles.test.ts",

@@ -6,7 +6,7 @@ import { createClient } from "@libsql/client";
 import type * as core from "../../../mod.ts";
 import type * as aws from "../../../src/brokers/aws/mod.ts";
 import type * as sqlite from "../../../src/storage/sqlite/mod.ts";
-import { commits, isSince, type Release, releases } from "../../suite/compatibility/releases.ts";
+import { BASELINE } from "../../suite/compatibility/releases.ts";
 import { startMoto } from "../../support/moto.ts";
 import { releasedSource, skipWithout } from "../../support/released_source.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
@@ -55,29 +55,21 @@ async function consumeAll(library: Library, { sqs }: AwsFixture, queueUrl: strin
   return seen;
 }
 
-for (const release of releases.filter((release) => isSince(release, "0.4.0"))) {
-  const skip = moto.skip || skipWithout(commits[release]);
-  describe(`SNS and SQS beside release ${release}`, { skip }, () => exchangeMessages(release));
-}
-
-function exchangeMessages(release: Release): void {
+describe(`SNS and SQS beside release ${BASELINE.release}`, { skip: moto.skip || skipWithout(BASELINE.commit) }, () => {
   let source: ReturnType<typeof releasedSource> | undefined;
   after(() => source?.[Symbol.dispose]());
 
   for (const [publisher, consumer] of [["old", "new"], ["new", "old"], ["new", "new"]] as const) {
     for (const isRaw of [true, false]) {
       it(`the ${consumer} consumer reads the ${publisher} publisher's ${isRaw ? "raw" : "wrapped"} messages`, async () => {
-        source ??= releasedSource(commits[release]);
+        source ??= releasedSource(BASELINE.commit);
         const libraries = { old: await load(source.folder), new: await load(CHECKOUT) };
         await using place = new AwsFixture(moto.url);
         const [TopicArn, queueUrl] = [await place.topic("all"), await place.queue("search")];
         const Endpoint = (await place.attributesOf(queueUrl)).QueueArn;
         const Attributes = { RawMessageDelivery: String(isRaw), FilterPolicy: '{"topic":["order.placed"]}' };
         await place.sns.subscribe({ TopicArn, Protocol: "sqs", Endpoint, Attributes });
-        const ids = await publishAll(libraries[publisher], place, {
-          topicArn: TopicArn,
-          ...(publisher === "new" || isSince(release, "0.5.0")) && { filterable: true },
-        });
+        const ids = await publishAll(libraries[publisher], place, { topicArn: TopicArn, filterable: true });
         assert.deepEqual(
           await consumeAll(libraries[consumer], place, queueUrl),
           FORMATS.map((format, i) => ({
@@ -92,4 +84,4 @@ function exchangeMessages(release: Release): void {
       });
     }
   }
-}
+});

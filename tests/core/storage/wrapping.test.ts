@@ -19,7 +19,6 @@ import {
   type Storage,
 } from "../../../mod.ts";
 import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
-import { readRecording, type releases } from "../../suite/compatibility/releases.ts";
 import { GivenFile } from "./sqlite/given.ts";
 
 /** Copies the fields, and binds the methods of the direct prototype. */
@@ -41,19 +40,41 @@ it("a wrapper that forwards the methods of the direct prototype gets the shared 
 
 const Placed = event<{ id: number }>("placed");
 
+/** The members of `Storage` and its parts, with the release that added them. */
+const MEMBERS: Record<string, { "0.1.0"?: string; "0.2.0"?: string }> = {
+  storage: {
+    "0.1.0": `name address capabilities transaction join yielding append serialize retract claim claimOrdered giveOrder
+      claimOnly take settle acknowledge acknowledgeAll settleWithin renew releaseUnknown endStalled nextDue
+      nextDueInOrder firstDue strangers announce reopen health findEvents findDeliveries operations inbox wake listen
+      migrations migrationScript rolesScript migrate pendingMigrations close`,
+    "0.2.0": "orm samples limits pauses backlog",
+  },
+  inbox: {
+    "0.1.0": `begin hold rank outrank confirm park bury claim open settle renew nextDue dead replay discard gaps
+      reconcile endStalled prune announce seen health`,
+    "0.2.0": "outageOf",
+  },
+  operations: {
+    "0.1.0": `ended failed requeue cancellable cancel countReopen prune countPrunable lastSuccesses rememberSuccesses
+      rememberSuccess blocked countBlocking unblock causedBy latestEvents unknownEvents unknownDeliveries inspect
+      missingRights hears`,
+    "0.2.0": "eventLog failuresOfEvent messageHistory",
+  },
+  eventLog: { "0.2.0": "windowEnd correlatedIds headers backlog countByStatus addMissing" },
+  samples: { "0.2.0": "clock queues failures head blockedKeys activity messages chain" },
+  limits: { "0.2.0": "read compareAndSet" },
+  pauses: { "0.2.0": "read compareAndSet" },
+  backlog: { "0.2.0": "failing claimed predecessor" },
+};
+
 /** A wrapper that lists the members of an earlier release one by one. */
-function wrapperOf<T extends object>(release: (typeof releases)[number], inner: T, type = ". type Storage"): T {
-  const shapes = new Map<string, { members: Record<string, unknown> }>(
-    readRecording(release, "types.jsonl").trim().split("\n").map((line) => JSON.parse(line)),
-  );
-  const members = Object.entries(shapes.get(type)!.members).map(([key, shape]) => {
-    const name = key.replace("?", "");
+function wrapperOf<T extends object>(release: "0.1.0" | "0.2.0", inner: T, part = "storage"): T {
+  const names = Object.entries(MEMBERS[part]!).flatMap(([since, list]) => since <= release ? list.split(/\s+/) : []);
+  return Object.fromEntries(names.map((name) => {
     const value = Reflect.get(inner, name);
-    const part = [shape].flat().find((one) => String(one).startsWith("@. type Storage"));
-    if (part && value) return [name, wrapperOf(release, value, String(part).slice(1))];
-    return [name, typeof value === "function" ? value.bind(inner) : value];
-  });
-  return Object.fromEntries(members);
+    if (typeof value === "function") return [name, value.bind(inner)];
+    return [name, value && name in MEMBERS ? wrapperOf(release, value, name) : value];
+  })) as T;
 }
 
 for (const release of ["0.1.0", "0.2.0"] as const) {

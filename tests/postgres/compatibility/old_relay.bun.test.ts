@@ -1,49 +1,107 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { it } from "node:test";
+import { after, describe, it } from "node:test";
 import postgres from "postgres";
-import { deliverPending, event, receiver } from "@owed/outbox";
+import * as current from "@owed/outbox";
 import { openShop } from "../firing/from_sql/shop.ts";
-import { commits, isSince, releases } from "../../suite/compatibility/releases.ts";
+import { BASELINE } from "../../suite/compatibility/releases.ts";
 import { releasedSource, skipWithout } from "../../support/released_source.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-for (const release of releases.filter((release) => isSince(release, "0.3.0"))) {
-  it(`a relay of ${release} starts after the migration, and leaves events fired from SQL to one with the intake`, {
-    skip: skipWithout(commits[release]),
-  }, () => runOldRelay(commits[release]));
-}
+type Library = typeof current;
+type Shop = Awaited<ReturnType<typeof openShop>>;
 
-async function runOldRelay(commit: string): Promise<void> {
-  using source = releasedSource(commit);
-  const { folder } = source;
-  const old = await import(join(folder, "mod.ts"));
-  const { postgresStorage } = await import(join(folder, "src/storage/postgres/mod.ts"));
-  const { drainOutbox } = await import(join(folder, "src/testing/mod.ts"));
+const KEYS = 10;
+const EVENTS = 60;
 
-  const seen: unknown[] = [];
-  await using shop = await openShop([receiver(event("orders.placed"), "see", () => assert.fail("the old relay's"))]);
-  const { schema, sql, url } = shop;
-  await using oldOutbox = old.createOutbox({
-    storage: postgresStorage((options: object) => postgres(url, options), { schema }),
-    receivers: [old.receiver(old.event("orders.placed"), "see", (payload: unknown) => void seen.push(payload))],
+describe(`a relay of ${BASELINE.release} on today's schema`, { skip: skipWithout(BASELINE.commit) }, () => {
+  let source: ReturnType<typeof releasedSource> | undefined;
+  after(() => source?.[Symbol.dispose]());
+
+  function importOld(path: string) {
+    source ??= releasedSource(BASELINE.commit);
+    return import(join(source.folder, path));
+  }
+
+  async function openOld({ url, schema }: Shop, receivers: current.Receiver[]): Promise<current.Outbox> {
+    const { createOutbox } = await importOld("mod.ts");
+    const { postgresStorage } = await importOld("src/storage/postgres/mod.ts");
+    const storage = postgresStorage((options: object) => postgres(url, options), { schema });
+    return createOutbox({ storage, receivers });
+  }
+
+  it("shares the events of both versions with today's relay, and each runs once and in order", async () => {
+    const old: Library = await importOld("mod.ts");
+    const handled = { ordered: [] as number[], unordered: [] as number[] };
+    const working = new Set<Library>();
+    const bothWork = Promise.withResolvers<void>();
+    function declare(library: Library) {
+      const Placed = library.event<number>("orders.placed", { key: (id) => `customer-${id % KEYS}` });
+      const receivers = (["ordered", "unordered"] as const).map((key) =>
+        library.receiver(Placed, key, async (id) => {
+          // Otherwise one relay could finish everything before the other starts.
+          if (working.add(library).size === 2) bothWork.resolve();
+          await bothWork.promise;
+          handled[key].push(id);
+        }, { ordered: key === "ordered" })
+      );
+      return { library, Placed, receivers };
+    }
+    const [before, today] = [declare(old), declare(current)];
+    await using shop = await openShop(today.receivers);
+    await using oldOutbox = await openOld(shop, before.receivers);
+    const processes = [{ ...before, outbox: oldOutbox }, { ...today, outbox: shop.outbox as current.Outbox }];
+
+    const stop = new AbortController();
+    const relays = processes.map(({ library, outbox }) =>
+      library.runRelay(outbox, { signal: stop.signal, concurrency: 2, batchSize: 2 })
+    );
+    const ids = Array.from({ length: EVENTS }, (_, id) => id);
+    try {
+      for (const id of ids) {
+        // The versions take turns within each key.
+        const { library, outbox, Placed } = processes[Math.floor(id / KEYS) % 2]!;
+        await outbox.transaction((tx) => library.fire(tx, Placed(id)));
+      }
+      await waitFor(async () => (await current.outboxHealth(shop.outbox)).owed === 0, { what: "every delivery" });
+    } finally {
+      bothWork.resolve();
+      stop.abort();
+      await Promise.all(relays);
+    }
+    const byKey = (a: number, b: number) => a % KEYS - b % KEYS;
+    assert.deepEqual(handled.ordered.toSorted(byKey), ids.toSorted(byKey));
+    assert.deepEqual(handled.unordered.toSorted((a, b) => a - b), ids);
   });
-  const eventId = await shop.fireSql(`'orders.placed', '1'`);
-  // A delivery that nobody announces shows that the search for orphans ran.
-  await sql.unsafe(`insert into ${schema}.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since)
-    values ('${eventId}', 'unlisted', 1, now(), now())`);
-  // A drain runs a relay's search for orphans without its grace period.
-  await drainOutbox(oldOutbox);
-  const statusOf = async (key: string) =>
-    (await shop.outbox.storage.findDeliveries({ eventId })).find(({ receiverKey }) => receiverKey === key)?.status;
-  assert.equal(await statusOf("unlisted"), "orphaned");
-  assert.equal(await statusOf("owed.fire"), "pending");
-  assert.deepEqual((await old.checkOutbox(oldOutbox)).filter(({ level }: { level: string }) => level === "error"), []);
 
-  assert.deepEqual(await deliverPending(shop.outbox, { limit: 1 }), { succeeded: 1 });
-  const relay = old.runRelay(oldOutbox);
-  await waitFor(async () => await statusOf("see") === "succeeded", { what: "the delivery" });
-  assert.deepEqual(seen, [1]);
-  await oldOutbox.close();
-  await relay;
-}
+  it("passes its own check, and leaves events fired from SQL to a relay with the intake", async () => {
+    const old: Library = await importOld("mod.ts");
+    const { drainOutbox } = await importOld("src/testing/mod.ts");
+    const seen: unknown[] = [];
+    await using shop = await openShop([
+      current.receiver(current.event("orders.placed"), "see", () => assert.fail("the old relay's")),
+    ]);
+    await using oldOutbox = await openOld(shop, [
+      old.receiver(old.event("orders.placed"), "see", (payload) => void seen.push(payload)),
+    ]);
+    const { schema, sql } = shop;
+    const eventId = await shop.fireSql(`'orders.placed', '1'`);
+    // A delivery that nobody announces shows that the search for orphans ran.
+    await sql.unsafe(`insert into ${schema}.deliveries (event_id, receiver_key, max_attempts, available_at, owed_since)
+      values ('${eventId}', 'unlisted', 1, now(), now())`);
+    // A drain runs a relay's search for orphans without its grace period.
+    await drainOutbox(oldOutbox);
+    const statusOf = async (key: string) =>
+      (await shop.outbox.storage.findDeliveries({ eventId })).find(({ receiverKey }) => receiverKey === key)?.status;
+    assert.equal(await statusOf("unlisted"), "orphaned");
+    assert.equal(await statusOf("owed.fire"), "pending");
+    assert.deepEqual((await old.checkOutbox(oldOutbox)).filter(({ level }) => level === "error"), []);
+
+    assert.deepEqual(await current.deliverPending(shop.outbox, { limit: 1 }), { succeeded: 1 });
+    const relay = old.runRelay(oldOutbox);
+    await waitFor(async () => await statusOf("see") === "succeeded", { what: "the delivery" });
+    assert.deepEqual(seen, [1]);
+    await oldOutbox.close();
+    await relay;
+  });
+});

@@ -80,17 +80,12 @@ function withdraw(): never {
 }
 
 /** A fourth application, with the self-cancelled deliveries and caused events of 0.4.0. */
-export function offers(storage: Storage, remind: () => unknown = withdraw, options: { name?: string } = {}): Outbox {
+export function offers(storage: Storage, remind: () => unknown = withdraw): Outbox {
   const receivers = [
     receiver(OfferMade, "controlled.remind", async () => void await remind()),
     receiver(ReminderSent, "controlled.audit", () => {}),
   ];
-  return createOutbox({ storage, receivers, app: "offers", settings: { prune: false }, ...options });
-}
-
-/** The fourth application on two databases, as the named outboxes of 0.4.0. */
-export function regions(eu: Storage, us: Storage): Record<"eu" | "us", Outbox> {
-  return { eu: offers(eu, withdraw, { name: "eu" }), us: offers(us, withdraw, { name: "us" }) };
+  return createOutbox({ storage, receivers, app: "offers", settings: { prune: false } });
 }
 
 /** A fifth application, which receives the events that 0.4.0 lets SQL fire on Postgres. */
@@ -171,6 +166,14 @@ export const SaleMade = event("sale.made", { schema, key: () => "till-1" });
 export function till(storage: Storage, work: (sale: Order, ctx: DeliveryContext) => void = () => {}): Outbox {
   const receivers = [receiver(SaleMade, "controlled.receipt", work, { ordered: true })];
   return createOutbox({ storage, receivers, app: "till", settings: { prune: false } });
+}
+
+export const ContactChanged = event("contact.changed", { schema });
+
+/** A twelfth application, with a deferred delivery, which `check` reports since 0.9.0. */
+export function crm(storage: Storage, work: (contact: Order, ctx: DeliveryContext) => void = () => {}): Outbox {
+  const receivers = [receiver(ContactChanged, "controlled.sync", work, { giveUpAfter: { days: 1 } })];
+  return createOutbox({ storage, receivers, app: "crm", settings: { prune: false } });
 }
 
 /** A consumer that ranks messages by order id. */

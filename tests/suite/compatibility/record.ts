@@ -1,4 +1,4 @@
-/** Records the newest of `releases` from the checkout that it runs in. See README.md. */
+/** Records the databases of the newest of `releases`, with the code of the checkout that it runs in. See README.md. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -19,6 +19,7 @@ import {
   PermanentFailure,
   pruneEvents,
   receiveMessage,
+  RetryAfter,
   runConsumer,
   runRelay,
   type Storage,
@@ -34,10 +35,7 @@ import { backgroundWork } from "../../support/relay.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import * as app from "./app.ts";
 import { execute, openStorage } from "./databases.ts";
-import { entryPoints } from "./entry_points.ts";
-import { observeCli, observeHttp } from "./observe.ts";
 import { recordingUrl, releases } from "./releases.ts";
-import { recordTypes } from "./type_shapes.ts";
 
 /** The lease of the delivery that holds up an erasure. */
 const RUNNING_LEASE_MS = 3_000;
@@ -45,7 +43,6 @@ const RUNNING_LEASE_MS = 3_000;
 const release = releases.at(-1)!;
 mkdirSync(recordingUrl(release, ""), { recursive: true });
 const write = (name: string, text: string) => writeFileSync(recordingUrl(release, name), text);
-const writeJson = (name: string, value: unknown) => write(name, JSON.stringify(value, null, 2));
 
 function failAs(state: string): void {
   if (["dead", "blocked", "discarded"].includes(state)) throw new PermanentFailure("card declined");
@@ -100,6 +97,7 @@ async function populate(storage: Storage): Promise<void> {
   await populateSharedEvents(storage);
   await populateMissedEvents(storage);
   await populateChangedMode(storage);
+  await populateDeferral(storage);
 
   await using tenants = app.tenants(storage, () => failAs("dead"));
   for (const id of [1, 2]) await tenants.transaction((tx) => fire(tx, app.InvoiceSent({ id, note: "" })));
@@ -216,6 +214,15 @@ async function populateChangedMode(storage: Storage): Promise<void> {
   await runPass(app.helpdesk(storage, "durable"));
 }
 
+/** Leaves a delivery that its destination has deferred for an hour. */
+async function populateDeferral(storage: Storage): Promise<void> {
+  const crm = app.crm(storage, () => {
+    throw new RetryAfter({ hours: 1 }, { counts: false });
+  });
+  await fireAlone(crm, app.ContactChanged({ id: 1, note: app.NOTE }));
+  await runPass(crm);
+}
+
 /** Leaves two undelivered events of one key, from a synchronous transaction. */
 async function fireSynchronously(path: string): Promise<void> {
   await using till = app.till(sqliteStorage(() => new DatabaseSync(path)));
@@ -310,14 +317,3 @@ write("postgres.sql", dump.replaceAll(/^(--.*|\\(un)?restrict .*)?\n/gm, ""));
 await using mysql = await freshMysqlDatabase();
 await populate(openStorage("mysql", mysql.url));
 write("mysql.sql", await dumpMysql(mysql));
-
-const values: Record<string, unknown> = {};
-for (const [name, url] of Object.entries(entryPoints)) {
-  values[name] = Object.fromEntries(Object.entries(await import(url.href)).map(([key, value]) => [key, typeof value]));
-}
-writeJson("exports.json", values);
-// The tests will find every lease expired, and `erase` has another exit code until then.
-await takeTime(RUNNING_LEASE_MS);
-writeJson("cli.json", await observeCli(release));
-writeJson("http.json", await observeHttp(release));
-write("types.jsonl", recordTypes().map((entry) => `${JSON.stringify(entry)}\n`).join(""));

@@ -1,18 +1,11 @@
 import { readFileSync } from "node:fs";
 
-export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0"] as const;
+/** The releases whose databases are recorded. */
+export const releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0"] as const;
 export type Release = typeof releases[number];
 
-export const commits: Readonly<Record<Release, string>> = {
-  "0.1.0": "09c4e88",
-  "0.2.0": "4fb92ca",
-  "0.3.0": "926c299",
-  "0.4.0": "75b8624",
-  "0.5.0": "307f9c5",
-  "0.6.0": "2a3d9f72",
-  "0.7.0": "aed08ca1",
-  "0.8.0": "5858ec28",
-};
+/** The release whose documented programs keep working, and whose processes can run beside the current code. */
+export const BASELINE = { release: "0.9.0", commit: "e3d46f8c" } as const;
 
 /** Whether `release` is `first` or a later one. */
 export function isSince(release: Release, first: Release): boolean {

@@ -385,6 +385,24 @@ export function describeStoredData(release: Release, backend: Backend): void {
       });
     }
 
+    if (isSince(release, "0.9.0")) {
+      it("reports a deferred delivery, and runs it as a first attempt once its wait has ended", async () => {
+        await using database = await releasedDatabase(release, backend);
+        const delivered: unknown[] = [];
+        await using outbox = app.crm(
+          openStorage(backend, database.url),
+          (contact, ctx) => void delivered.push([contact, ctx.attempt]),
+        );
+        await outbox.storage.migrate();
+        const [changed] = (await listEvents(outbox, { name: "contact.changed" })).events;
+        const after = (minutes: number) => new Date(changed!.occurredAt.getTime() + minutes * 60_000);
+        assert.match((await findingsOf(outbox, "W015", after(30))).join("\n"), /controlled\.sync.*RetryAfter/);
+        assert.deepEqual(await deliverPending(outbox, { now: after(30) }), {});
+        await deliverPending(outbox, { now: after(120) });
+        assert.deepEqual(delivered, [[{ id: 1, note: app.NOTE }, 1]]);
+      });
+    }
+
     if (backend !== "postgres") return;
 
     it("delivers the events that SQL fired, in order, and keeps their dedupe keys", async () => {
