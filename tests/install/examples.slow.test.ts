@@ -8,7 +8,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { packageOf, readText } from "../support/source_files.ts";
-import { type Example, examples } from "../support/doc_examples.ts";
+import { assertPrints, type Example, examples } from "../support/doc_examples.ts";
 import { aliasesOf, commandsOf, definesTheAlias } from "./guide.ts";
 import { buildPackage, freshClone, root, run, workspace } from "./project.ts";
 
@@ -46,22 +46,12 @@ async function assertCompiles(cwd: string, command: string, ...args: string[]): 
   });
 }
 
-/** The runtimes break lines, quote and set commas differently. */
-function bare(text: string): string {
-  return text.replace(/[\s,]+/g, "").replaceAll("'", '"');
-}
-
 function runsExamples(cwd: string, chosen: readonly Example[], command: string, ...args: string[]): void {
   it("loads every entry point", async () => assert.equal(await run(cwd, command, ...args, "entry_points.ts"), ""));
 
   for (const example of chosen.filter(({ onlyChecked }) => !onlyChecked)) {
     it(`${example.title}: runs${example.prints.length > 0 ? " and prints what it says" : ""}`, async () => {
-      const output = await run(cwd, command, ...args, fileOf(example));
-      let rest = bare(output);
-      for (const line of example.prints) {
-        assert.ok(rest.includes(bare(line)), `It should print ${line}, and printed:\n${output}`);
-        rest = rest.slice(rest.indexOf(bare(line)) + bare(line).length);
-      }
+      assertPrints(await run(cwd, command, ...args, fileOf(example)), example.prints);
     });
   }
 }

@@ -1,0 +1,10 @@
+/** A deliberate change to something that the baseline's user docs show. */
+export interface Break {
+  /** A sentence of its entry in CHANGELOG.md, which gives the upgrade step. */
+  readonly changelog: string;
+  /** What no longer works, each named as the failing check prints it. */
+  readonly subjects: readonly string[];
+}
+
+/** A break is allowed only where users gain from it. */
+export const BREAKS: readonly Break[] = [];
