@@ -22,7 +22,7 @@ import { recordSuccess } from "./maintenance/last_successes.ts";
 import { missedEventWatchOf } from "./maintenance/missed_events.ts";
 import { upkeepOf } from "./maintenance/tasks.ts";
 import type { Upkeep } from "./maintenance/upkeep.ts";
-import { requireSupportedNode } from "./util/node_version.ts";
+import { describeOldRuntime } from "./util/runtime_version.ts";
 import { Observers } from "./util/observers.ts";
 import { completeStorage } from "./storage/contract/backend.ts";
 import { DatabaseCheck } from "./storage/connection/database_check.ts";
@@ -106,7 +106,10 @@ export function createOutbox<Client>(options: CreateOutboxOptions<Client>): Outb
 
 /** `createOutbox` with an injected clock, for tests. */
 export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock: Clock): Outbox<Client> {
-  requireSupportedNode();
+  // An old Node would fail in the middle of a delivery or, if it is 22, show one receiver the `AsyncLocalStorage` values
+  // of another. Deno is not checked, because serverless hosts run older versions.
+  const oldRuntime = describeOldRuntime(["Node"]);
+  if (oldRuntime !== undefined) throw new Error(oldRuntime);
   rejectUnknownOptions(options, OPTIONS, "build the outbox");
   const { name, receivers, events = [], settings = {} } = options;
   if (name !== undefined) requireOutboxName(name);

@@ -8,6 +8,7 @@ import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
 import { type BuiltIn, setCommonOptions } from "./open_app.ts";
 import { printVerbatim } from "./output.ts";
+import { describeOldRuntime } from "../util/runtime_version.ts";
 
 /** Parses the arguments and runs the command. Returns the exit code and never throws. */
 export async function main(args: readonly string[], builtIn: BuiltIn = {}): Promise<number> {
@@ -15,6 +16,8 @@ export async function main(args: readonly string[], builtIn: BuiltIn = {}): Prom
   process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
+    const oldRuntime = describeOldRuntime(["Deno", "Bun", "Node"]);
+    if (oldRuntime !== undefined) throw new UsageError(oldRuntime);
     const { envFiles, outboxes, line } = extractCommonOptions(args);
     checkBuiltIn(builtIn);
     const loaded = line[0] === "completion" ? new Map() : loadEnvFiles(envFiles);

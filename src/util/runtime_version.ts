@@ -1,0 +1,17 @@
+/** `bin/owed.js` repeats Node's, because a much older Node cannot even load the library. */
+const MINIMUM_VERSIONS = { Deno: "2.9", Bun: "1.4", Node: "26" } as const;
+
+type Runtime = keyof typeof MINIMUM_VERSIONS;
+
+/** Says what to do if this process runs on an unsupported version of one of these runtimes. */
+export function describeOldRuntime(runtimes: readonly Runtime[]): string | undefined {
+  // Not `process.versions.node`, which Deno, Bun and Cloudflare Workers set to the Node that they imitate.
+  const [, name, version = ""] = /^(\w+)(?:\.js)?\/([\d.]+)/.exec(globalThis.navigator?.userAgent) ?? [];
+  const runtime = runtimes.find((one) => one === name);
+  if (runtime === undefined) return undefined;
+  const minimum = MINIMUM_VERSIONS[runtime];
+  const [major = 0, minor = 0] = version.split(".").map(Number);
+  const [minMajor = 0, minMinor = 0] = minimum.split(".").map(Number);
+  if (major > minMajor || (major === minMajor && minor >= minMinor)) return undefined;
+  return `owed needs ${runtime} ${minimum} or later, and this is ${runtime} ${version}. Upgrade ${runtime}.`;
+}
