@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - id: pages
         uses: actions/configure-pages@v6
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - run: npm ci --prefix tools --no-audit --no-fund

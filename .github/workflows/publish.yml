@@ -48,7 +48,7 @@ jobs:
             echo "::error::The tag $GITHUB_REF_NAME already has a release, so this run could not create it"
             exit 1
           fi
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           registry-url: https://registry.npmjs.org
@@ -94,7 +94,7 @@ jobs:
       - uses: actions/download-artifact@v8
         with:
           name: package
-      - uses: actions/setup-node@v6
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
           registry-url: https://registry.npmjs.org
