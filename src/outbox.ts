@@ -106,8 +106,7 @@ export function createOutbox<Client>(options: CreateOutboxOptions<Client>): Outb
 
 /** `createOutbox` with an injected clock, for tests. */
 export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock: Clock): Outbox<Client> {
-  // An old Node would fail in the middle of a delivery or, if it is 22, show one receiver the `AsyncLocalStorage` values
-  // of another. Deno is not checked, because serverless hosts run older versions.
+  // An old Node would fail in the middle of a delivery. Deno is not checked, because serverless hosts run older versions.
   const oldRuntime = describeOldRuntime(["Node"]);
   if (oldRuntime !== undefined) throw new Error(oldRuntime);
   rejectUnknownOptions(options, OPTIONS, "build the outbox");

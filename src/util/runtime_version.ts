@@ -1,3 +1,5 @@
+import process from "node:process";
+
 /** `bin/owed.js` repeats Node's, because a much older Node cannot even load the library. */
 const MINIMUM_VERSIONS = { Deno: "2.9", Bun: "1.4", Node: "26" } as const;
 
@@ -5,8 +7,9 @@ type Runtime = keyof typeof MINIMUM_VERSIONS;
 
 /** Says what to do if this process runs on an unsupported version of one of these runtimes. */
 export function describeOldRuntime(runtimes: readonly Runtime[]): string | undefined {
-  // Not `process.versions.node`, which Deno, Bun and Cloudflare Workers set to the Node that they imitate.
-  const [, name, version = ""] = /^(\w+)(?:\.js)?\/([\d.]+)/.exec(globalThis.navigator?.userAgent) ?? [];
+  // Deno, Bun and Cloudflare Workers set `process.versions.node` too, but only an old Node has no `navigator`.
+  const userAgent = globalThis.navigator?.userAgent ?? `Node.js/${process.versions.node}`;
+  const [, name, version = ""] = /^(\w+)(?:\.js)?\/([\d.]+)/.exec(userAgent) ?? [];
   const runtime = runtimes.find((one) => one === name);
   if (runtime === undefined) return undefined;
   const minimum = MINIMUM_VERSIONS[runtime];

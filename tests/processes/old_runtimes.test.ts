@@ -57,6 +57,15 @@ describe("createOutbox", () => {
     assert.match(runAs("Node.js/24", APPLICATION).stderr, /Error: owed needs Node 26 or later, and this is Node 24/);
   });
 
+  it("refuses a Node so old that it has no navigator", () => {
+    const disguise =
+      'delete globalThis.navigator; Object.defineProperty(process.versions, "node", { value: "20.9.0" })';
+    assert.match(
+      runAfter(disguise, APPLICATION).stderr,
+      /Error: owed needs Node 26 or later, and this is Node 20\.9\.0/,
+    );
+  });
+
   it("accepts the old Deno of a serverless host", () => {
     assert.equal(runAs("Deno/2.1.4 (variant; SupabaseEdgeRuntime/1.70.0)", APPLICATION).status, 0);
   });

@@ -7,10 +7,11 @@
  */
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { runTool } from "./run_tool.mjs";
 
 /** The repository's folder, which must be the working directory. */
-export const root = resolve(import.meta.dirname, "../..");
+export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const readJson = (name) => JSON.parse(readFileSync(join(root, name), "utf8"));
 
