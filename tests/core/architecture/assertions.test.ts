@@ -35,16 +35,25 @@ function assertsInCleanup(call: ts.CallExpression): boolean {
 
 /**
  * A property that nobody awaits checks nothing, and the types allow that. So the call must be awaited where it stands,
- * as must each call of a function in the same file that leads to it.
+ * in a function that is awaited in turn. The same goes for each call of a function in that file which leads to it.
  */
 function dropsProperty(call: ts.CallExpression): boolean {
-  return !ts.isAwaitExpression(call.parent) && runsProperty(call);
+  if (!runsProperty(call)) return false;
+  const enclosing = ts.findAncestor(call, ts.isFunctionLike);
+  return !ts.isAwaitExpression(call.parent) || (enclosing !== undefined && !isAwaitedByCaller(enclosing));
+}
+
+/** Whether this is a test, a shared case, a named function, or the callback of a function that runs a property. */
+function isAwaitedByCaller(enclosing: ts.SignatureDeclaration): boolean {
+  const { parent } = enclosing;
+  if (ts.isCallExpression(parent)) return parent.expression.getText() === "it" || runsProperty(parent);
+  return ts.isFunctionDeclaration(enclosing) || ts.isVariableDeclaration(parent) || ts.isPropertyAssignment(parent);
 }
 
 function runsProperty(node: ts.Node, entered = new Set<ts.Node>()): boolean {
   if (!ts.isCallExpression(node)) return false;
   const name = node.expression.getText();
-  if (/^fc\.(assert|sample|statistics)$/.test(name)) return true;
+  if (/^(fc\.(assert|sample|statistics)|proveModel)$/.test(name)) return true;
   const leadsToProperty = (inner: ts.Node): boolean =>
     runsProperty(inner, entered) || ts.forEachChild(inner, leadsToProperty) === true;
   const callee = functionNamed(name, node.getSourceFile());
@@ -86,11 +95,13 @@ const RULES = [
   {
     title: "properties are awaited",
     isFault: dropsProperty,
-    candidates: /\bfc\./,
+    candidates: /\b(fc\.|proveModel\()/,
     wrong: [
       "fc.assert(property)",
       "void fc.assert(property)",
       "cases.forEach(() => fc.assert(property))",
+      "cases.forEach(async () => await fc.assert(property))",
+      "proveModel(database, options)",
       "const values = fc.sample(anyText)",
       "async function holds() { await fc.assert(property) } holds()",
       "const holds = async () => await fc.assert(property); async function all() { await holds() } all()",
