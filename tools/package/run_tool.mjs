@@ -23,14 +23,14 @@ export function runTool(tool, args, output = 2) {
 
 /** If the tool is not installed, the calling package manager fetches it. */
 function commandFor({ name, version, executable }) {
-  if (process.versions.deno) {
-    return [process.execPath, "run", "--quiet", "-A", "--no-config", `npm:${name}@${version}/${executable}`];
-  }
+  const runtime = process.versions.deno ? [process.execPath, "run", "--quiet", "-A"] : [process.execPath];
   const installed = `node_modules/${name}/bin/${executable}`;
   if (existsSync(installed)) {
     // esbuild's install script replaces its launcher with the native program.
-    return readFileSync(installed, "latin1").startsWith("#!") ? [process.execPath, installed] : [installed];
+    return readFileSync(installed, "latin1").startsWith("#!") ? [...runtime, installed] : [installed];
   }
+  // tsc cannot find its native program in Deno's global cache, but `deno task` has installed it by now.
+  if (process.versions.deno) return [...runtime, "--no-config", `npm:${name}@${version}/${executable}`];
   const pinned = `--package=${name}@${version}`;
   const manager = process.env.npm_execpath ?? "";
   if (basename(manager).startsWith("bun")) return [manager, "x", pinned, executable];
