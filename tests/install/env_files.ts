@@ -6,7 +6,7 @@ import { startExecutable } from "../support/processes.ts";
 import { env } from "./project.ts";
 
 const BUN_RUN = "bun run --bun owed";
-const ON_BUN = [BUN_RUN, "bun x --no-install --bun owed", "bun node_modules/@owed/outbox/relay.ts"];
+const ON_BUN = [BUN_RUN, "bun x --no-install --bun owed", "bun node_modules/@owed/outbox/bin/owed.js"];
 const ELSEWHERE = ["npx --no -- owed", "bun run owed", "deno run -A node_modules/@owed/outbox/bin/owed.js"];
 const SHOP = { ".env": "DATABASE_URL=file:shop.db\n" };
 

@@ -33,8 +33,6 @@ try {
   for (const file of ["bin", "README.md", "CHANGELOG.md", "LICENSE"]) {
     cpSync(file, join(staging, file), { recursive: true });
   }
-  // Earlier releases documented `bun node_modules/@owed/outbox/relay.ts` as the command.
-  write("relay.ts", 'import "./bin/owed.js";\n');
   addDenoFiles();
   writeJson("package.json", npmManifest());
 
@@ -52,7 +50,7 @@ function npmManifest() {
   return {
     ...published,
     files: readdirSync(staging).sort(),
-    sideEffects: ["./bin/owed.js", "./relay.ts", compiled("./relay.ts")],
+    sideEffects: ["./bin/owed.js", compiled("./relay.ts")],
     exports: mapValues(entryPoints, compiled),
     // For `"moduleResolution": "node"`, which ignores `exports`.
     types: declarations(entryPoints["."]),
