@@ -33,33 +33,43 @@ function assertsInCleanup(call: ts.CallExpression): boolean {
   return /^(t\.)?after(Each)?$/.test(call.expression.getText()) && /\bassert/.test(call.getText());
 }
 
+/** The functions that run a property for another file. */
+const IMPORTED_RUNNERS = new Set(["fc.assert", "fc.sample", "fc.statistics", "proveModel"]);
+
 /**
  * A property that nobody awaits checks nothing, and the types allow that. So the call must be awaited where it stands,
  * in a function that is awaited in turn. The same goes for each call of a function in that file which leads to it.
  */
 function dropsProperty(call: ts.CallExpression): boolean {
-  if (!runsProperty(call)) return false;
+  // Such as `cases.forEach(holds)`.
+  if (call.expression.getText() !== "it" && call.arguments.some((argument) => runsProperty(argument))) return true;
+  if (!runsProperty(call.expression)) return false;
   const enclosing = ts.findAncestor(call, ts.isFunctionLike);
   return !ts.isAwaitExpression(call.parent) || (enclosing !== undefined && !isAwaitedByCaller(enclosing));
 }
 
-/** Whether this is a test, a shared case, a named function, or the callback of a function that runs a property. */
+/** Whether this is a test, a shared case, a function whose calls this rule sees, or the callback of such a function. */
 function isAwaitedByCaller(enclosing: ts.SignatureDeclaration): boolean {
   const { parent } = enclosing;
-  if (ts.isCallExpression(parent)) return parent.expression.getText() === "it" || runsProperty(parent);
-  return ts.isFunctionDeclaration(enclosing) || ts.isVariableDeclaration(parent) || ts.isPropertyAssignment(parent);
+  if (ts.isCallExpression(parent)) return parent.expression.getText() === "it" || runsProperty(parent.expression);
+  if (ts.isPropertyAssignment(parent)) return ts.isStringLiteral(parent.name);
+  const declaration = ts.isFunctionDeclaration(enclosing) ? enclosing : parent;
+  if (!ts.isFunctionDeclaration(declaration) && !ts.isVariableDeclaration(declaration)) return false;
+  const isExported = (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Export) !== 0;
+  return !isExported || IMPORTED_RUNNERS.has(declaration.name!.getText());
 }
 
-function runsProperty(node: ts.Node, entered = new Set<ts.Node>()): boolean {
-  if (!ts.isCallExpression(node)) return false;
-  const name = node.expression.getText();
-  if (/^(fc\.(assert|sample|statistics)|proveModel)$/.test(name)) return true;
-  const leadsToProperty = (inner: ts.Node): boolean =>
-    runsProperty(inner, entered) || ts.forEachChild(inner, leadsToProperty) === true;
-  const callee = functionNamed(name, node.getSourceFile());
-  if (callee === undefined || entered.has(callee)) return false;
-  entered.add(callee);
-  return leadsToProperty(callee);
+/** Whether this expression names a function that runs a property, itself or through others in its file. */
+function runsProperty(expression: ts.Expression, entered = new Set<ts.Node>()): boolean {
+  const name = expression.getText();
+  if (IMPORTED_RUNNERS.has(name)) return true;
+  const named = ts.isIdentifier(expression) ? functionNamed(name, expression.getSourceFile()) : undefined;
+  if (named === undefined || entered.has(named)) return false;
+  entered.add(named);
+  const callsRunner = (node: ts.Node): boolean =>
+    (ts.isCallExpression(node) && runsProperty(node.expression, entered)) ||
+    ts.forEachChild(node, callsRunner) === true;
+  return callsRunner(named);
 }
 
 /** The async function of this name, at any depth. */
@@ -101,6 +111,9 @@ const RULES = [
       "void fc.assert(property)",
       "cases.forEach(() => fc.assert(property))",
       "cases.forEach(async () => await fc.assert(property))",
+      "const holds = async () => await fc.assert(property); cases.forEach(holds)",
+      "const checks = { holds: async () => await fc.assert(property) }",
+      "export async function holds() { await fc.assert(property) }",
       "proveModel(database, options)",
       "const values = fc.sample(anyText)",
       "async function holds() { await fc.assert(property) } holds()",
