@@ -118,7 +118,7 @@ describe("a Deno project with Drizzle", { concurrency: 2 }, () => {
   });
 
   it("is told by the manual which postgres.js 3 it needs", () => {
-    const [, minimum] = /it must be (\S+)\s+or\s+later/.exec(readText("docs/installation.md"))!;
+    const [, minimum] = /If you do, it must be (\S+)\s+or\s+later/.exec(readText("docs/installation.md"))!;
     assert.equal(`^${minimum}`, POSTGRES_3);
   });
 

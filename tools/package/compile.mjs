@@ -10,7 +10,10 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runTool } from "./run_tool.mjs";
 
-/** The repository's folder, which must be the working directory. */
+/**
+ * The repository's folder, which must be the working directory. With `import.meta.dirname`, an old Node would fail here,
+ * before npm can say which version it needs.
+ */
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 
 const readJson = (name) => JSON.parse(readFileSync(join(root, name), "utf8"));
