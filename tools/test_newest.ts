@@ -20,6 +20,7 @@ const RANGES: Readonly<Record<string, string>> = {
   "@prisma/adapter-pg": "7",
   // An alias must name its package.
   "postgres4": "npm:postgres@latest",
+  "ioredis-6.0": "npm:ioredis@6.0.0",
 };
 
 /** Only the tests and the build call these, so they stay pinned. */

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers";
-import { Cluster } from "ioredis";
+import { Cluster as LatestCluster } from "ioredis";
+import { Cluster as OlderCluster } from "ioredis-6.0";
 import { type Broker, BrokerUnavailable } from "../../../mod.ts";
 import { redisBroker } from "../../../src/brokers/redis/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
@@ -12,8 +13,17 @@ import { waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { DEBIAN, startRedis } from "./server.ts";
 
+type Cluster = LatestCluster;
+
+/** The latest ioredis retries an abandoned attempt by itself, so only the older one needs owed's help. */
+const CLIENTS = { "the latest ioredis": LatestCluster, "ioredis 6.0": OlderCluster as unknown as typeof LatestCluster };
+
 /** Starts a cluster of one node. The returned client has not connected yet, and is slow to look up a host name. */
-async function openCluster(cleanup: AsyncDisposableStack, host: string): Promise<Cluster> {
+async function openCluster(
+  cleanup: AsyncDisposableStack,
+  Cluster: typeof LatestCluster,
+  host: string,
+): Promise<Cluster> {
   // The run of the mutants starts no broker, so Redis may not be installed yet.
   installPackage({ name: "Redis", aptPackage: "redis-server", program: DEBIAN });
   const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${await freePort()}`];
@@ -45,67 +55,69 @@ async function failToSend(broker: Broker): Promise<void> {
   }
 }
 
-describe("a broker on an ioredis cluster client", () => {
-  for (const host of ["127.0.0.1", "localhost"]) {
-    it(`publishes again after the client has abandoned an attempt to connect to ${host}`, async () => {
+for (const [version, Cluster] of Object.entries(CLIENTS)) {
+  describe(`a broker on a cluster client of ${version}`, () => {
+    for (const host of ["127.0.0.1", "localhost"]) {
+      it(`publishes again after the client has abandoned an attempt to connect to ${host}`, async () => {
+        await using cleanup = new AsyncDisposableStack();
+        const client = await openCluster(cleanup, Cluster, host);
+        const broker = redisBroker(client);
+        const attempt = client.connect();
+        // With a host name, the socket must end during the lookup. An address has no lookup, so it ends at once.
+        if (host === "localhost") await once(client, "connecting");
+        endOldSocket(client);
+        await assert.rejects(attempt, /Connection is aborted/);
+        if (Cluster !== LatestCluster) await failToSend(broker);
+        await send(broker, message("retried", { topic: "retries" }));
+        assert.equal(await client.xlen("facts:retries"), 1);
+      });
+    }
+
+    it("publishes again after an abandoned attempt that began before the broker was created", async () => {
       await using cleanup = new AsyncDisposableStack();
-      const client = await openCluster(cleanup, host);
-      const broker = redisBroker(client);
+      const client = await openCluster(cleanup, Cluster, "localhost");
       const attempt = client.connect();
-      // With a host name, the socket must end during the lookup. An address has no lookup, so it ends at once.
-      if (host === "localhost") await once(client, "connecting");
+      await once(client, "connecting");
+      const broker = redisBroker(client);
       endOldSocket(client);
       await assert.rejects(attempt, /Connection is aborted/);
-      await failToSend(broker);
+      if (Cluster !== LatestCluster) await failToSend(broker);
       await send(broker, message("retried", { topic: "retries" }));
       assert.equal(await client.xlen("facts:retries"), 1);
     });
-  }
 
-  it("publishes again after an abandoned attempt that began before the broker was created", async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const client = await openCluster(cleanup, "localhost");
-    const attempt = client.connect();
-    await once(client, "connecting");
-    const broker = redisBroker(client);
-    endOldSocket(client);
-    await assert.rejects(attempt, /Connection is aborted/);
-    await failToSend(broker);
-    await send(broker, message("retried", { topic: "retries" }));
-    assert.equal(await client.xlen("facts:retries"), 1);
-  });
-
-  it("leaves the client closed when the application disconnects it", async () => {
-    await using cleanup = new AsyncDisposableStack();
-    const client = await openCluster(cleanup, "localhost");
-    const broker = redisBroker(client);
-    const attempt = client.connect();
-    client.disconnect();
-    endOldSocket(client);
-    await assert.rejects(attempt, /Connection is aborted/);
-    await failToSend(broker);
-    // Only the second send tests the connection.
-    await failToSend(broker);
-    assert.equal(client.status, "close");
-  });
-
-  it("leaves the client closed when its retry strategy has given up", async () => {
-    let lookups = 0;
-    const client = new Cluster([{ host: "localhost", port: await freePort() }], {
-      clusterRetryStrategy: () => null,
-      dnsLookup: (_host, done) => done(new Error(`lookup ${++lookups} failed`), ""),
+    it("leaves the client closed when the application disconnects it", async () => {
+      await using cleanup = new AsyncDisposableStack();
+      const client = await openCluster(cleanup, Cluster, "localhost");
+      const broker = redisBroker(client);
+      const attempt = client.connect();
+      client.disconnect();
+      endOldSocket(client);
+      await assert.rejects(attempt, /Connection is aborted/);
+      await failToSend(broker);
+      // Only the second send tests the connection.
+      await failToSend(broker);
+      assert.match(client.status, /^(close|end)$/);
     });
-    const broker = redisBroker(client);
-    await once(client, "end");
-    endOldSocket(client);
-    await failToSend(broker);
-    await failToSend(broker);
-    assert.equal(lookups, 1);
-  });
 
-  it("listens only once to a client that many brokers share", () => {
-    const client = new Cluster([], { lazyConnect: true });
-    for (let n = 0; n < 20; n++) redisBroker(client);
-    assert.equal(client.listenerCount("connecting"), 1);
+    it("leaves the client closed when its retry strategy has given up", async () => {
+      let lookups = 0;
+      const client = new Cluster([{ host: "localhost", port: await freePort() }], {
+        clusterRetryStrategy: () => null,
+        dnsLookup: (_host, done) => done(new Error(`lookup ${++lookups} failed`), ""),
+      });
+      const broker = redisBroker(client);
+      await once(client, "end");
+      endOldSocket(client);
+      await failToSend(broker);
+      await failToSend(broker);
+      assert.equal(lookups, 1);
+    });
+
+    it("listens only once to a client that many brokers share", () => {
+      const client = new Cluster([], { lazyConnect: true });
+      for (let n = 0; n < 20; n++) redisBroker(client);
+      assert.equal(client.listenerCount("connecting"), 1);
+    });
   });
-});
+}
