@@ -34,8 +34,9 @@ const root = fileURLToPath(new URL("../../", import.meta.url));
 const HANGS_AFTER_MS = 180_000;
 /** Most mutants are detected by a wait that never ends, so the usual limit would make the run very long. */
 const WAITS_HANG_AFTER_MS = "20000";
-/** Bun ends a test after twice the limit, and three Kafka nodes need half a minute for one that passes. */
-const THREE_NODES_HANG_AFTER_MS = "60000";
+/** Bun ends a test after twice the limit, and one that starts a real Kafka can need most of a minute to pass. */
+const KAFKA_WAITS_HANG_AFTER_MS = "60000";
+const STARTS_KAFKA = /^tests\/clusters\/kafka\/(?!mock\/)/;
 const OUTPUT_FILE = "test-output.log";
 const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples", "_site"]);
 /** Installed dependencies, which all copies share. */
@@ -77,7 +78,7 @@ class Copy implements Disposable {
         ...this.#servers.env,
         NO_COLOR: "1",
         OWED_TEST_REPEATS: "1",
-        OWED_TEST_HANG_LIMIT_MS: test.includes("/three_nodes_") ? THREE_NODES_HANG_AFTER_MS : WAITS_HANG_AFTER_MS,
+        OWED_TEST_HANG_LIMIT_MS: STARTS_KAFKA.test(test) ? KAFKA_WAITS_HANG_AFTER_MS : WAITS_HANG_AFTER_MS,
       },
       stdin: "null",
     }).spawn();
