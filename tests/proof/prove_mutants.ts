@@ -40,7 +40,7 @@ const STARTS_KAFKA = /^tests\/clusters\/kafka\/(?!mock\/)/;
 const OUTPUT_FILE = "test-output.log";
 const NOT_COPIED = new Set(["node_modules", ".git", "bench", "examples", "_site"]);
 /** Installed dependencies, which all copies share. */
-const LINKED = ["node_modules", "tools/node_modules", "tools/postgres"];
+const LINKED = ["node_modules", "tools/node_modules"];
 
 type Named = Pick<Mutant, "test" | "titles">;
 type Fate = "noticed" | "survived";

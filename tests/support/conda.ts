@@ -24,7 +24,7 @@ export function installCondaPackage(name: string, version: string): string {
   if (lstatSync(cache).uid !== uid) throw new Error(`Cannot use ${cache}: another user owns it; remove it`);
   const prefix = join(cache, `${name}-${version}`);
   if (existsSync(join(prefix, ".installed"))) return prefix;
-  console.log(`Installing ${name} ${version} from conda-forge into ${prefix}`);
+  console.error(`Installing ${name} ${version} from conda-forge into ${prefix}`);
   execFileSync("flock", [`${prefix}.lock`, "sh", "-c", INSTALL, "sh", prefix, `${name}=${version}`], {
     stdio: ["ignore", "ignore", "inherit"],
   });

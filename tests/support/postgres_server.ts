@@ -67,7 +67,7 @@ async function startServer(
   creatorArgs: string[],
 ): Promise<PostgresServer> {
   const user = otherUser();
-  const binaries = postgresBinaries(version, user !== undefined);
+  const binaries = postgresBinaries(version);
   const folder = mkdtempSync(join(tmpdir(), `owed-postgres-${version}-`));
   const port = await freePort();
   const runProgram = (program: string, ...args: string[]) =>

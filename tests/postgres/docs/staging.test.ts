@@ -12,7 +12,7 @@ import { runSteps, Shop } from "../../suite/staging_copy.ts";
 import { freshDatabase, postgresUrls } from "../../support/databases.ts";
 import { postgresBinaries } from "../../support/postgres_binaries.ts";
 
-const binaries = postgresBinaries(postgresUrls().at(-1)!.version, process.getuid?.() === 0);
+const binaries = postgresBinaries(postgresUrls().at(-1)!.version);
 const SignedUp = event<string>("users.signed_up");
 const SIGN_UP_BY_TRIGGER = `
   create table users (name text);

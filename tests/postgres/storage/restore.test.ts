@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import process from "node:process";
 import { describe, it } from "node:test";
 import {
   checkOutbox,
@@ -17,7 +16,7 @@ import { freshDatabase, postgresUrls } from "../../support/databases.ts";
 import { postgresBinaries } from "../../support/postgres_binaries.ts";
 import { change, Changed, consume, Shop, startAndStopRelay } from "./restored_shop.ts";
 
-const binaries = postgresBinaries(postgresUrls().at(-1)!.version, process.getuid?.() === 0);
+const binaries = postgresBinaries(postgresUrls().at(-1)!.version);
 
 function psql(url: string, input: string): void {
   execFileSync(join(binaries, "psql"), ["-X", "-v", "ON_ERROR_STOP=1", url], { input, stdio: "pipe" });

@@ -1,6 +1,5 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import process from "node:process";
 import { promisify } from "node:util";
 import postgres from "postgres4";
 import { createOutbox, type CreateOutboxOptions, type Receiver } from "../../../../mod.ts";
@@ -13,7 +12,7 @@ export const server = postgresUrls().at(-1)!;
 
 /** Runs a script in `psql`, stopping at the first error. */
 export async function psql(url: string, script: string): Promise<{ stdout: string; stderr: string }> {
-  const program = join(postgresBinaries(server.version, process.getuid?.() === 0), "psql");
+  const program = join(postgresBinaries(server.version), "psql");
   const running = promisify(execFile)(program, ["-XqAt", "-v", "ON_ERROR_STOP=1", url]);
   running.child.stdin!.end(script);
   return await running;
