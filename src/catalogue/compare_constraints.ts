@@ -85,7 +85,7 @@ function compareKeyword(keyword: string, old: JsonSchema, now: JsonSchema): Diff
   return [{ kind: "tightened", what: old[keyword] === undefined ? `${keyword} is new` : `${keyword} differs` }];
 }
 
-/** Zod's formats whose pattern holds the user's own text, as for `startsWith("ord_")`. */
+/** The formats of Zod before 4.7 whose pattern holds the user's own text, as for `startsWith("ord_")`. */
 const FORMATS_WITH_ARGUMENT: ReadonlySet<unknown> = new Set(["starts_with", "ends_with", "includes"]);
 
 /** Compares `format` and `pattern` together, because validators describe most formats with both. */

@@ -94,6 +94,13 @@ describe("breaking change detection", () => {
     }
   });
 
+  it("compares the text of a prefix, which Zod before 4.7 describes as a format", () => {
+    const withFormat = (prefix: string) =>
+      z.object({ at: z.string().startsWith(prefix).meta({ format: "starts_with" }) });
+    assert.deepEqual(schemas(withFormat("ord_"), withFormat("order_")), ["tighten a type: at"]);
+    assert.deepEqual(schemas(withFormat("ord_"), z.object({ at: z.string().startsWith("ord_") })), []);
+  });
+
   it("accepts relaxed constraints on the same type", () => {
     const cases: [z.ZodType, z.ZodType][] = [
       [z.number().positive(), z.number().min(0)],

@@ -12,7 +12,13 @@ export const catalogueMutants: readonly Mutant[] = [
   ...mutantsOf("src/catalogue/compare_constraints.ts", TEST, [
     ["the catalogue reports a new enum value", "return gained.length > 0 ?", "return false ?", READERS],
     ["the catalogue notes a relaxed bound", "return isStricter(bound, was, is) ?", "return false ?", READERS],
-    ["the catalogue compares the text of a prefix", "FORMATS_WITH_ARGUMENT.has(now.format)", "false", STORED],
+    [
+      "the catalogue compares the text of a prefix",
+      "FORMATS_WITH_ARGUMENT.has(now.format)",
+      "false",
+      "the text of a prefix",
+      "tests/core/catalogue/compare_catalogues.test.ts",
+    ],
   ]),
   ...mutantsOf("src/catalogue/compare_schemas.ts", TEST, [
     [
