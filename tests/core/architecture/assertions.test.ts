@@ -41,8 +41,6 @@ const IMPORTED_RUNNERS = new Set(["fc.assert", "fc.sample", "fc.statistics", "pr
  * in a function that is awaited in turn. The same goes for each call of a function in that file which leads to it.
  */
 function dropsProperty(call: ts.CallExpression): boolean {
-  // Such as `cases.forEach(holds)`.
-  if (call.expression.getText() !== "it" && call.arguments.some((argument) => runsProperty(argument))) return true;
   if (!runsProperty(call.expression)) return false;
   const enclosing = ts.findAncestor(call, ts.isFunctionLike);
   return !ts.isAwaitExpression(call.parent) || (enclosing !== undefined && !isAwaitedByCaller(enclosing));
@@ -56,7 +54,17 @@ function isAwaitedByCaller(enclosing: ts.SignatureDeclaration): boolean {
   const declaration = ts.isFunctionDeclaration(enclosing) ? enclosing : parent;
   if (!ts.isFunctionDeclaration(declaration) && !ts.isVariableDeclaration(declaration)) return false;
   const isExported = (ts.getCombinedModifierFlags(declaration) & ts.ModifierFlags.Export) !== 0;
-  return !isExported || IMPORTED_RUNNERS.has(declaration.name!.getText());
+  const name = declaration.name!.getText();
+  return (!isExported || IMPORTED_RUNNERS.has(name)) && !isPassedOn(name, enclosing.getSourceFile());
+}
+
+/** Whether a function is handed to code that may not await it, as by `cases.forEach(holds)` or `export { holds }`. */
+function isPassedOn(name: string, node: ts.Node): boolean {
+  if (!ts.isIdentifier(node)) return ts.forEachChild(node, (child) => isPassedOn(name, child)) === true;
+  if (node.text !== name) return false;
+  const { parent } = node;
+  if (ts.isCallExpression(parent)) return parent.expression !== node && parent.expression.getText() !== "it";
+  return !((ts.isFunctionDeclaration(parent) || ts.isVariableDeclaration(parent)) && parent.name === node);
 }
 
 /** Whether this expression names a function that runs a property, itself or through others in its file. */
@@ -114,6 +122,7 @@ const RULES = [
       "const holds = async () => await fc.assert(property); cases.forEach(holds)",
       "const checks = { holds: async () => await fc.assert(property) }",
       "export async function holds() { await fc.assert(property) }",
+      "async function holds() { await fc.assert(property) } export { holds }",
       "proveModel(database, options)",
       "const values = fc.sample(anyText)",
       "async function holds() { await fc.assert(property) } holds()",
