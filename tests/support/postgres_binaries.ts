@@ -50,6 +50,6 @@ function pgConfigBinaries(version: number): string {
 }
 
 function remedy(version: number): string {
-  return `install micromamba, which brings it from conda-forge, or the system's package (Debian: ` +
-    `postgresql-${version}), or set OWED_TEST_POSTGRES_URL to a server that tests may write to`;
+  return `install the system's package (Debian: postgresql-${version}) or, on Linux, micromamba, ` +
+    `or set OWED_TEST_POSTGRES_URL to a server that tests may write to`;
 }

@@ -11,8 +11,8 @@ import { fileURLToPath } from "node:url";
 import { runTool } from "./run_tool.mjs";
 
 /**
- * The repository's folder, which must be the working directory. With `import.meta.dirname`, an old Node would fail here,
- * before npm can say which version it needs.
+ * The repository's folder, which must be the working directory. With `import.meta.dirname`, an old Node would fail
+ * here, before npm can say which version it needs.
  */
 export const root = fileURLToPath(new URL("../..", import.meta.url));
 

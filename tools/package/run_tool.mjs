@@ -29,7 +29,7 @@ function commandFor({ name, version, executable }) {
     // esbuild's install script replaces its launcher with the native program.
     return readFileSync(installed, "latin1").startsWith("#!") ? [...runtime, installed] : [installed];
   }
-  // Only npm gets here, because `deno task` has installed the others. tsc could not run from Deno's global cache.
+  // `deno task` has installed every tool but npm. That matters, because tsc cannot run from Deno's global cache.
   if (process.versions.deno) return [...runtime, "--no-config", `npm:${name}@${version}/${executable}`];
   const pinned = `--package=${name}@${version}`;
   const manager = process.env.npm_execpath ?? "";

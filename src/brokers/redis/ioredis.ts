@@ -123,8 +123,9 @@ export function watchAttempts(client: Client): void {
 
 /**
  * Restarts a cluster client that has abandoned an attempt to connect. While the cluster is down, it drops and reopens
- * its connections in a loop. If an old socket closes while an attempt looks up the hosts, ioredis 6.0 never makes another.
- * The status alone does not show this, because a client that the application has closed can have the same one.
+ * its connections in a loop. If an old socket closes while an attempt looks up the hosts, ioredis before 6.1 never
+ * makes another. The status alone does not show this, because a client that the application has closed can have the
+ * same one.
  */
 export function resumeConnecting(client: Client): void {
   const ioredis = client as Ioredis;

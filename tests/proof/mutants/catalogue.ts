@@ -4,7 +4,7 @@ const TEST = "tests/core/catalogue/generated_changes.test.ts";
 const STORED = "reads the stored events";
 const READERS = "reads the new events";
 
-/** Changes that the catalogue's comparison would overlook, which the generated schemas must expose. */
+/** Changes that the catalogue's comparison would overlook. */
 export const catalogueMutants: readonly Mutant[] = [
   ...mutantsOf("src/catalogue/compare.ts", TEST, [
     ["the catalogue requires an upgrade", "return isRead ? withAdvice(", "return false ? withAdvice(", STORED],
@@ -12,6 +12,7 @@ export const catalogueMutants: readonly Mutant[] = [
   ...mutantsOf("src/catalogue/compare_constraints.ts", TEST, [
     ["the catalogue reports a new enum value", "return gained.length > 0 ?", "return false ?", READERS],
     ["the catalogue notes a relaxed bound", "return isStricter(bound, was, is) ?", "return false ?", READERS],
+    // The generated schemas cannot reach this code, because the latest Zod writes no such format.
     [
       "the catalogue compares the text of a prefix",
       "FORMATS_WITH_ARGUMENT.has(now.format)",

@@ -15,7 +15,7 @@ export const platformaticMutants: readonly Mutant[] = [
       "a silent producer of Platformatic is replaced",
       "this.#replace(producer);",
       ";",
-      // The case of kafkajs cannot detect this mutant, and outlasts the shortened hang limit.
+      // The case of kafkajs cannot detect this mutant.
       "(?<!kafkajs) are replaced if their first host",
       SILENT_HOST,
     ],
