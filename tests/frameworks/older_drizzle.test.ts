@@ -42,7 +42,7 @@ const OrderPlaced = event("orders.placed");
 const bill = receiver(OrderPlaced, "bill", async ({ id }, ctx) => {
   await execute((await ctx.transaction()).client, "insert into invoices values (" + id + ")");
   if (id === 3) throw new Error("out of paper");
-});
+}, { maxAttempts: 1 });
 const outbox = createOutbox({ storage, receivers: [bill] });
 await storage.migrate();
 await execute(db, "create table invoices (id int)");
@@ -74,7 +74,7 @@ async function assertWorks(driver: Driver, url: string): Promise<void> {
   const { result, refusals } = JSON.parse(await run(cwd, "node", `${driver}.js`, url));
   assert.match(refusals.storage, /db\.\$client, .* only from version 0\.34; pass the client that you gave drizzle\(\)/);
   assert.match(refusals.adapter, /before Drizzle 0\.34 from the client that you gave drizzle\(\)/);
-  assert.deepEqual(result, { failures: ["", "declined", ""], outcomes: { succeeded: 1, failed: 1 }, invoices: [1] });
+  assert.deepEqual(result, { failures: ["", "declined", ""], outcomes: { succeeded: 1, dead: 1 }, invoices: [1] });
 }
 
 for (const driver of ["postgres-js", "node-postgres"] as const) {
