@@ -9,7 +9,6 @@ import type { RequeueDeadOptions } from "../operations/recover/requeue.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "./ids.ts";
 import {
   appArgument,
-  definedOptions,
   dryRunOption,
   fingerprint,
   integerOption,
@@ -18,6 +17,7 @@ import {
   targetOption,
   yesOption,
 } from "./options.ts";
+import { definedOptions } from "../util/defined_options.ts";
 
 interface BulkArguments {
   readonly app: string | undefined;

@@ -147,13 +147,6 @@ export function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {
   return list.length === 0 ? undefined : list;
 }
 
-/** Drops undefined values, as `exactOptionalPropertyTypes` requires. */
-export function definedOptions<T extends object>(options: T): { [K in keyof T]?: NonNullable<T[K]> } {
-  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as {
-    [K in keyof T]?: NonNullable<T[K]>;
-  };
-}
-
 /** The fingerprint of a group of errors. */
 export const fingerprint: ValueParser<"sync", string> = {
   mode: "sync",

@@ -9,15 +9,14 @@ import type { PauseRecord, PauseSnapshot } from "../storage/contract/pauses.ts";
 import { type Duration, longDuration } from "../util/duration.ts";
 import { dateOf, type InstantLike, instantOf } from "../util/instant.ts";
 import { rejectUnknownOptions, requireFlag, requireName } from "../util/validation.ts";
-import { requireTarget } from "./shared/filters.ts";
+import { rejectUndefinedFilters, requireTarget } from "./shared/filters.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { owedCommand } from "../util/command_line.ts";
-import { warnOfUndefinedFilters } from "./shared/undefined_filters.ts";
 
 const MAX_REASON_LENGTH = 1_000;
 
 /** What to pause or resume: one durable receiver, one of its fan-out targets, or all receivers of a lane. */
-export type PauseTarget = { readonly receiver: string; readonly target?: string | undefined } | {
+export type PauseTarget = { readonly receiver: string; readonly target?: string } | {
   readonly lane: string;
 };
 
@@ -104,7 +103,6 @@ export async function pause(outbox: Outbox, target: PauseTarget, options: PauseO
   const core = coreOf(outbox, "pause");
   rejectUnknownOptions(options, ["reason", "actor", "for", "until", "dryRun", "signal"], "pause");
   const subject = subjectOf(target, "pause");
-  warnOfUndefinedFilters(core, "pause", target);
   const receivers = declaredReceivers(core, subject, "pause");
   const { reason = "", actor } = options;
   if (typeof reason !== "string" || reason.length > MAX_REASON_LENGTH) {
@@ -159,7 +157,6 @@ export async function resume(outbox: Outbox, target: PauseTarget, options: Resum
   const core = coreOf(outbox, "resume");
   rejectUnknownOptions(options, ["dryRun", "signal"], "resume");
   const subject = subjectOf(target, "resume");
-  warnOfUndefinedFilters(core, "resume", target);
   let receivers: readonly string[] = [];
   const record = await update(core, subject, "resume", options, (previous, nowMs) => {
     receivers = previous ? affectedBy(pauseOf(core, previous)) : declaredReceivers(core, subject, "resume");
@@ -243,6 +240,7 @@ export function subjectOf(selection: PauseTarget, what: string): Subject {
     throw new TypeError(`Cannot ${what}: the target must be either { receiver: "key" } or { lane: "name" }`);
   }
   requireName(name, what, `the ${scope}`);
+  rejectUndefinedFilters(selection, what);
   requireTarget(target, what);
   if (target === undefined) return { scope, name };
   if (scope === "lane") throw new TypeError(`Cannot ${what} a target of a lane: name its receiver instead`);

@@ -11,19 +11,11 @@ import { timeOfId } from "../../util/uuid.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
-import {
-  appArgument,
-  definedOptions,
-  dryRunOption,
-  integerOption,
-  jsonOption,
-  nameValue,
-  nonEmpty,
-  yesOption,
-} from "../options.ts";
+import { appArgument, dryRunOption, integerOption, jsonOption, nameValue, nonEmpty, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
 import { requireKnown } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),

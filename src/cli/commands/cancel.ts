@@ -5,7 +5,6 @@ import { owedCommand } from "../../util/command_line.ts";
 import { cancelDeliveries } from "../../operations/recover/cancel.ts";
 import {
   appArgument,
-  definedOptions,
   dryRunOption,
   integerOption,
   jsonOption,
@@ -22,6 +21,7 @@ import { UsageError } from "../exit_codes.ts";
 import { deliveryIdOption, deliveryIdsOf, eventIdOption, eventIdsOf, receiverOption } from "../ids.ts";
 import { printChange } from "../skipped.ts";
 import { warnUnknownEvent, warnUnknownReceivers } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),
@@ -62,7 +62,7 @@ least one filter is required, and all must match. Use replay to undo, and dismis
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { reason, target, event, key, limit, dryRun, json } = args;
-  requireSelection(args);
+  requireValidOptions(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
     const receivers = nonEmpty(args.receivers);
@@ -88,7 +88,9 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   });
 }
 
-function requireSelection({ receivers, target, event, key, eventIds, deliveryIds }: InferValue<typeof parser>): void {
+function requireValidOptions(
+  { receivers, target, event, key, eventIds, deliveryIds }: InferValue<typeof parser>,
+): void {
   if (eventIds.includes("-") && deliveryIds.includes("-")) {
     throw new UsageError("--event-id - and --delivery-id - both read the standard input; give one of them");
   }

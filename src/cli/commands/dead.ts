@@ -7,7 +7,7 @@ import { choice } from "@optique/core/valueparser";
 import { coreOf, type Outbox } from "../../core.ts";
 import { endedPages, type EndedSelection } from "../../operations/shared/ended.ts";
 import { deadDeliveries, type DeadGroup } from "../../operations/inspect/dead.ts";
-import { appArgument, definedOptions, fingerprint, jsonOption, nonEmpty, targetOption } from "../options.ts";
+import { appArgument, fingerprint, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { receiverOption } from "../ids.ts";
@@ -15,6 +15,7 @@ import { ageOf, errorLineOf, printLines } from "../output.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),

@@ -29,6 +29,7 @@ import { requireChronological } from "../period.ts";
 import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownIds, warnUnknownReceivers } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const DEFAULT_LIMIT = 20;
 const PAGE_ROWS = 1000;
@@ -82,7 +83,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(app.outbox, args.deliveryIds);
     const lists = { statuses: nonEmpty(args.statuses), receivers: nonEmpty(args.receivers), deliveryIds };
-    const filters = { ...lists, target, key, eventId, error, fingerprint, since, until, after };
+    const filters = definedOptions({ ...lists, target, key, eventId, error, fingerprint, since, until, after });
     const limit = args.limit ?? (onlyIds ? Infinity : DEFAULT_LIMIT);
     await warnUnknownReceivers(app, args.receivers);
     const { deliveries, next } = await readPages(app.outbox, filters, limit);

@@ -9,10 +9,10 @@ import { changeDeliveries } from "../bulk_change.ts";
 import { bulkOptions, isUnfiltered, reasonOption, selectionOf } from "../bulk_options.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
-import { definedOptions } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { printChange } from "../skipped.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 // Nothing runs, so there is no receiver to protect with a rate.
 const { rate: _, ...sharedOptions } = bulkOptions("owed dead");

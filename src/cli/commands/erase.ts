@@ -11,6 +11,7 @@ import { exitCodes, UsageError } from "../exit_codes.ts";
 import { eventIdOption, eventIdsOf } from "../ids.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),
@@ -53,7 +54,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   return await withApp({ app, fallback: "tables" }, async ({ outbox, label }) => {
     const selector = eventIds.length > 0
       ? { eventIds: await eventIdsOf(eventIds), includeCaused }
-      : { key: keys[0], actor: actors[0], includeCaused };
+      : definedOptions({ key: keys[0], actor: actors[0], includeCaused });
     const change = await confirmChange<Erased, null>(outbox, args, {
       run: (more, report) => erase(outbox, { ...selector, ...more, onProgress: (progress) => report(null, progress) }),
       question(found) {

@@ -8,6 +8,7 @@ import { ageOf } from "../output.ts";
 import { periodOptions, requireChronological } from "../period.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownEvent } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),
@@ -36,7 +37,8 @@ async function execute(args: InferValue<typeof parser>): Promise<void> {
   const { name, key, correlationId, period, limit } = args;
   requireChronological(period);
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
-    const { events, next } = await listEvents(app.outbox, { name, key, correlationId, ...period, limit });
+    const options = definedOptions({ name, key, correlationId, ...period, limit });
+    const { events, next } = await listEvents(app.outbox, options);
     if (events.length === 0) await warnUnknownEvent(app, name);
     const more = next === null ? [] : [`For older events, add --after ${next}`];
     await printResult(

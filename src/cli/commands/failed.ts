@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { failedDeliveries, type FailedGroup } from "../../operations/inspect/failed.ts";
-import { appArgument, definedOptions, jsonOption, nonEmpty, targetOption } from "../options.ts";
+import { appArgument, jsonOption, nonEmpty, targetOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { receiverOption } from "../ids.ts";
 import { errorLineOf } from "../output.ts";
@@ -10,6 +10,7 @@ import { ProgressLine } from "../progress.ts";
 import { formatTable } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
 import { formatAge } from "../../util/duration.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),

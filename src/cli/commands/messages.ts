@@ -17,7 +17,6 @@ import { type Gap, reconcileMessages } from "../../operations/recover/reconcile.
 import { DEAD_REASONS } from "../../storage/contract/inbox.ts";
 import {
   appArgument,
-  definedOptions,
   dryRunOption,
   exactValue,
   integerOption,
@@ -32,6 +31,7 @@ import { ageOf, errorLineOf, pluralize, printNotice } from "../output.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { printChange } from "../skipped.ts";
 import { formatTable } from "../table.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const which = {
   app: appArgument(),

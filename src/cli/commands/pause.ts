@@ -20,18 +20,11 @@ import { parseTimestamp } from "../../util/instant.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import type { App } from "../open_app.ts";
-import {
-  appArgument,
-  definedOptions,
-  dryRunOption,
-  durationOption,
-  jsonOption,
-  targetOption,
-  wordOption,
-} from "../options.ts";
+import { appArgument, dryRunOption, durationOption, jsonOption, targetOption, wordOption } from "../options.ts";
 import { pluralize } from "../output.ts";
 import { requireKnown } from "../unknown.ts";
 import { requote } from "../../util/requote.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const time: ValueParser<"sync", Date> = {
   mode: "sync",

@@ -6,16 +6,9 @@ import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { pluralize } from "../output.ts";
-import {
-  appArgument,
-  definedOptions,
-  dryRunOption,
-  durationOption,
-  integerOption,
-  jsonOption,
-  yesOption,
-} from "../options.ts";
+import { appArgument, dryRunOption, durationOption, integerOption, jsonOption, yesOption } from "../options.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(),

@@ -16,7 +16,6 @@ import { previewReplayDeliveries, replayDeliveries } from "../../operations/reco
 import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/recover/skipped.ts";
 import {
   appArgument,
-  definedOptions,
   dryRunOption,
   fingerprint,
   jsonOption,
@@ -40,6 +39,7 @@ import {
 import type { AppRequest } from "../open_app.ts";
 import { printChange } from "../skipped.ts";
 import { requireKnown, warnUnknownIds } from "../unknown.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const parser = object({
   app: appArgument(isEventIdArgument),

@@ -13,15 +13,7 @@ import { logger } from "../../util/log.ts";
 import { coreOf, type Outbox } from "../../core.ts";
 import { runRelay } from "../../relay/relay.ts";
 import { sweepOnce } from "../../relay/run_once.ts";
-import {
-  appArgument,
-  definedOptions,
-  durationOption,
-  integerOption,
-  jsonOption,
-  nameValue,
-  wordOption,
-} from "../options.ts";
+import { appArgument, durationOption, integerOption, jsonOption, nameValue, wordOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { DatabaseWait } from "../database_wait.ts";
 import { whileOnlyShopData } from "../example_shop.ts";
@@ -34,6 +26,7 @@ import { sumCounts } from "../../relay/several.ts";
 import { reportFailure } from "../report_failure.ts";
 import { withOutboxName } from "../../util/outbox_name.ts";
 import process from "node:process";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const log = logger(["relay"]);
 

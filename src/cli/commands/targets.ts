@@ -18,6 +18,7 @@ import { ageOf, errorLineOf } from "../output.ts";
 import { formatTable, wrapLine } from "../table.ts";
 import { warnUnknownReceivers } from "../unknown.ts";
 import { requote } from "../../util/requote.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const DEFAULT_LIMIT = 20;
 
@@ -49,7 +50,7 @@ succeeded is listed only while it is paused or suspended. A table on a terminal,
 async function execute(args: InferValue<typeof parser>): Promise<void> {
   const { receivers, target, conditions, limit = DEFAULT_LIMIT } = args;
   await withApp({ app: args.app, fallback: "tables" }, async (app) => {
-    const filters = { receivers: nonEmpty(receivers), target, conditions: nonEmpty(conditions) };
+    const filters = definedOptions({ receivers: nonEmpty(receivers), target, conditions: nonEmpty(conditions) });
     await warnUnknownReceivers(app, receivers);
     const list = await listTargets(app.outbox, { ...filters, limit });
     await printResult(args.json, list, (width) => textOf(list, Date.now(), width));

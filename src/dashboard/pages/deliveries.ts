@@ -35,6 +35,7 @@ import {
 import { DELIVERY_ACTION_LABELS } from "../ui/delivery_actions.ts";
 import { formatCount } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const PAGE_SIZE = 50;
 
@@ -86,7 +87,7 @@ async function results(context: PageContext): Promise<Content> {
   const { receiver, target, key, event, fingerprint, error, after } = fields;
   const status = choiceOf(fields, "status", STATUS_CHOICES);
   const webhookId = webhookIdOf(context);
-  const filters = {
+  const filters = definedOptions({
     receivers: receiver === undefined ? undefined : [receiver],
     target,
     key,
@@ -94,9 +95,9 @@ async function results(context: PageContext): Promise<Content> {
     fingerprint: fingerprint?.toLowerCase(),
     error,
     ...periodOf(context),
-  };
+  });
   const statuses = status === "owed" ? ["pending", "claimed", "failed"] as const : status && [status];
-  const options = { ...filters, statuses, after, limit: PAGE_SIZE };
+  const options = { ...filters, ...statuses && { statuses }, after, limit: PAGE_SIZE };
   const { deliveries, next } =
     await (webhookId ? findWebhook(outbox, webhookId, options) : listDeliveries(outbox, options));
   const counts = !webhookId && await countDeliveries(outbox, filters);

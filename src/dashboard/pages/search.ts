@@ -23,6 +23,7 @@ import {
   time,
 } from "../ui/components.ts";
 import type { Page } from "../ui/layout.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const PAGE_SIZE = 25;
 const COLUMNS = { Event: "", Key: "", Id: "wide", Occurred: "number" };
@@ -80,7 +81,7 @@ export async function eventsPage(context: PageContext): Promise<Page> {
 async function results(context: PageContext): Promise<Content> {
   const { outbox, fields } = context;
   const { name, key, correlation: correlationId, after } = fields;
-  const options = { name, key, correlationId, ...periodOf(context), after, limit: PAGE_SIZE };
+  const options = definedOptions({ name, key, correlationId, ...periodOf(context), after, limit: PAGE_SIZE });
   const { events, next } = await listEvents(outbox, options);
   const rows = events.map((
     { id, name, key, occurredAt },

@@ -17,6 +17,7 @@ import {
 } from "../ui/components.ts";
 import { formatCount, formatDuration, formatTime, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 const MAX_TARGETS = 100;
 
@@ -49,12 +50,12 @@ async function results(context: PageContext): Promise<Content> {
   const { outbox, core, fields } = context;
   const { receiver, target } = fields;
   const condition = choiceOf(fields, "condition", CONDITION_CHOICES);
-  const { targets, total, areSuspensionsPartial } = await listTargets(outbox, {
+  const filters = definedOptions({
     receivers: receiver === undefined ? undefined : [receiver],
     target,
     conditions: condition && [condition],
-    limit: MAX_TARGETS,
   });
+  const { targets, total, areSuspensionsPartial } = await listTargets(outbox, { ...filters, limit: MAX_TARGETS });
   const caveat = areSuspensionsPartial &&
     note(["Suspensions may be missing: only ", link("running relays", "workers"), " report them, each up to a limit."]);
   if (total === 0) {

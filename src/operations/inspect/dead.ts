@@ -1,10 +1,10 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import { rejectUnknownOptions, requireCallable } from "../../util/validation.ts";
+import { requireCallable } from "../../util/validation.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
 import type { EndedRecord } from "../../storage/contract/operations.ts";
 import { endedPages } from "../shared/ended.ts";
-import { requireKeys, requireStatus, requireTarget } from "../shared/filters.ts";
+import { requireKeys, requireStatus, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { fingerprintOf, requireFingerprint } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
@@ -16,7 +16,7 @@ export interface DeadDeliveriesOptions {
   /** Only deliveries to these receivers, registered or not. Default: all. */
   readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Only this group. */
   readonly fingerprint?: string;
   /** Aborts between pages; the call rejects with the signal's reason. */
@@ -82,7 +82,7 @@ const OPERATION = "list dead deliveries";
  */
 export async function deadDeliveries(outbox: Outbox, options: DeadDeliveriesOptions = {}): Promise<DeadGroup[]> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(options, ["status", "receivers", "target", "fingerprint", "signal", "onProgress"], OPERATION);
+  requireValidOptions(options, ["status", "receivers", "target", "fingerprint", "signal", "onProgress"], OPERATION);
   const { status = "dead", receivers, target, fingerprint, signal, onProgress } = options;
   requireStatus(status, ["dead", "orphaned", "cancelled"], OPERATION);
   requireKeys(receivers, OPERATION);

@@ -1,10 +1,10 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import { rejectUnknownOptions, requireCallable } from "../../util/validation.ts";
+import { requireCallable } from "../../util/validation.ts";
 import type { FailedRecord } from "../../storage/contract/operations.ts";
 import { type DeliveryExample, exampleOf, groupKeyOf } from "./dead.ts";
-import { BATCH_ROWS, pagesOf, requireKeys, requireTarget } from "../shared/filters.ts";
+import { BATCH_ROWS, pagesOf, requireKeys, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { fingerprintOf } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
@@ -14,7 +14,7 @@ export interface FailedDeliveriesOptions {
   /** Only deliveries to these receivers, registered or not. Default: all. */
   readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Aborts between pages; the call rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** Called after each page with the number of rows read so far. */
@@ -59,7 +59,7 @@ const OPERATION = "list failed deliveries";
  */
 export async function failedDeliveries(outbox: Outbox, options: FailedDeliveriesOptions = {}): Promise<FailedGroup[]> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(options, ["receivers", "target", "signal", "onProgress"], OPERATION);
+  requireValidOptions(options, ["receivers", "target", "signal", "onProgress"], OPERATION);
   const { receivers, target, signal, onProgress } = options;
   requireKeys(receivers, OPERATION);
   requireTarget(target, OPERATION);

@@ -11,7 +11,7 @@ import { byId } from "../../storage/sql/claimed.ts";
 import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import { requireEventId } from "../../util/uuid.ts";
-import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
+import { requireInteger } from "../../util/validation.ts";
 import {
   batchesOf,
   requireChoices,
@@ -19,6 +19,7 @@ import {
   requireKeys,
   requireTarget,
   requireText,
+  requireValidOptions,
 } from "../shared/filters.ts";
 import { hasFingerprint, requireFingerprint } from "../shared/fingerprint.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
@@ -31,25 +32,25 @@ export interface ListDeliveriesOptions {
    * Only deliveries in one of these statuses. `pending` excludes `scheduled`. Like the counts of failing deliveries,
    * `failed` includes a retry that is running, which is listed as `claimed`.
    */
-  readonly statuses?: readonly ListedStatus[] | undefined;
+  readonly statuses?: readonly ListedStatus[];
   /** Only deliveries to these receivers, registered or not. */
-  readonly receivers?: readonly string[] | undefined;
+  readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Only deliveries of events with this key. */
-  readonly key?: string | undefined;
+  readonly key?: string;
   /** Only deliveries of this event, even if it was deleted. */
-  readonly eventId?: string | undefined;
+  readonly eventId?: string;
   /** Only these deliveries. */
-  readonly deliveryIds?: readonly string[] | undefined;
+  readonly deliveryIds?: readonly string[];
   /** Only deliveries whose last error has this fingerprint. */
-  readonly fingerprint?: string | undefined;
+  readonly fingerprint?: string;
   /** Only deliveries whose last error contains this text, in any case. It has no wildcards. */
-  readonly error?: string | undefined;
+  readonly error?: string;
   /** Only deliveries that were settled at or after this time or, if still owed, became owed then. */
-  readonly since?: InstantLike | undefined;
+  readonly since?: InstantLike;
   /** Only deliveries that were settled before this time or, if still owed, became owed then. */
-  readonly until?: InstantLike | undefined;
+  readonly until?: InstantLike;
   /** Continues from the `next` of an earlier page. */
   readonly after?: string | undefined;
   /** The page size, from 1 to 1000. Default 20. */
@@ -120,7 +121,7 @@ export async function listDeliveries(outbox: Outbox, options: ListDeliveriesOpti
   const core = coreOf(outbox, OPERATION);
   const { storage, clock } = core;
   const log = storage.operations.deliveryLog;
-  rejectUnknownOptions(options, [...FILTERS, "since", "until", "after", "limit", "signal"], OPERATION);
+  requireValidOptions(options, [...FILTERS, "since", "until", "after", "limit", "signal"], OPERATION);
   const { error, fingerprint, limit = 20, signal } = options;
   requireInteger(limit, 1, 1000, "the option limit");
   requireFingerprint(fingerprint, OPERATION);

@@ -2,18 +2,18 @@ import { coreOf, type Outbox } from "../../core.ts";
 import type { StorageEventLog } from "../../storage/contract/event_log.ts";
 import { dateOf } from "../../util/instant.ts";
 import { isEventId } from "../../util/uuid.ts";
-import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
+import { requireInteger } from "../../util/validation.ts";
 import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanEvents } from "../shared/event_scan.ts";
-import { requireText } from "../shared/filters.ts";
+import { requireText, requireValidOptions } from "../shared/filters.ts";
 
 /** Options of {@linkcode listEvents}. All filters must match. */
 export interface ListEventsOptions extends EventPeriod {
   /** Only events with this name. */
-  readonly name?: string | undefined;
+  readonly name?: string;
   /** Only events with this key. */
-  readonly key?: string | undefined;
+  readonly key?: string;
   /** Only events with this correlation id, including the event that started the chain. */
-  readonly correlationId?: string | undefined;
+  readonly correlationId?: string;
   /** The page size, from 1 to 1000. Default 20. */
   readonly limit?: number | undefined;
   /**
@@ -75,7 +75,7 @@ const OPTIONS = ["name", "key", "correlationId", ...PERIOD_OPTIONS, "limit", "sc
  */
 export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}): Promise<EventPage> {
   const { eventLog } = coreOf(outbox, OPERATION).storage.operations;
-  rejectUnknownOptions(options, OPTIONS, OPERATION);
+  requireValidOptions(options, OPTIONS, OPERATION);
   const { name, key, correlationId, limit = 20, scanLimit: window } = options;
   for (const [option, value] of Object.entries({ name, key, correlationId })) requireText(value, OPERATION, option);
   requireInteger(limit, 1, 1000, "the option limit");

@@ -1,8 +1,14 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import type { TargetCounts, TargetRecord } from "../../storage/contract/delivery_log.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
-import { rejectUnknownOptions } from "../../util/validation.ts";
-import { batchesOf, requireChoices, requireKeys, requireLimit, requireTarget } from "../shared/filters.ts";
+import {
+  batchesOf,
+  requireChoices,
+  requireKeys,
+  requireLimit,
+  requireTarget,
+  requireValidOptions,
+} from "../shared/filters.ts";
 import { activeIn, type Pause } from "../pause.ts";
 import { type LiveRelay, liveRelays, suspendedUntil } from "../monitor/workers.ts";
 import { compareStrings } from "../../util/compare.ts";
@@ -23,11 +29,11 @@ export type TargetCondition = "paused" | "suspended" | "failing" | "behind" | "u
 /** Options of {@linkcode listTargets}. All filters must match, and an empty list matches nothing. */
 export interface ListTargetsOptions {
   /** Only targets of these receivers, registered or not. */
-  readonly receivers?: readonly string[] | undefined;
+  readonly receivers?: readonly string[];
   /** Only the target with this name, once for each of its receivers. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Only targets to which one of these conditions applies, even if it is not their most pressing one. */
-  readonly conditions?: readonly TargetCondition[] | undefined;
+  readonly conditions?: readonly TargetCondition[];
   /** The most targets to return. Default 100. */
   readonly limit?: number | undefined;
   /** Aborts between queries; the call rejects with the signal's reason. */
@@ -110,7 +116,7 @@ interface TargetState {
 export async function listTargets(outbox: Outbox, options: ListTargetsOptions = {}): Promise<TargetList> {
   const core = coreOf(outbox, OPERATION);
   const log = core.storage.operations.deliveryLog;
-  rejectUnknownOptions(options, ["receivers", "target", "conditions", "limit", "signal"], OPERATION);
+  requireValidOptions(options, ["receivers", "target", "conditions", "limit", "signal"], OPERATION);
   const { receivers, target, conditions = TARGET_CONDITIONS, limit = 100, signal } = options;
   requireKeys(receivers, OPERATION);
   requireTarget(target, OPERATION);

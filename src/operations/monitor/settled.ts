@@ -1,8 +1,8 @@
 import { realSleep } from "../../util/clock.ts";
 import { type Core, coreOf, type Outbox } from "../../core.ts";
-import { rejectUnknownOptions } from "../../util/validation.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
+import { requireValidOptions } from "../shared/filters.ts";
 
 /** The final status of a delivery. */
 export interface SettledDelivery {
@@ -59,7 +59,7 @@ export async function settled(
   options: SettledOptions = {},
 ): Promise<SettledDelivery[]> {
   const core = coreOf(outbox, "wait for deliveries");
-  rejectUnknownOptions(options, ["receivers", "signal"], "wait for deliveries");
+  requireValidOptions(options, ["receivers", "signal"], "wait for deliveries");
   const { receivers, signal } = options;
   requireEventId(eventId, "wait for deliveries");
   core.registry.requireDurable(receivers, "wait for");

@@ -9,19 +9,19 @@ import { logger } from "../../util/log.ts";
 import { bypassThrottle } from "../../util/console_log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { requireEventId } from "../../util/uuid.ts";
-import { rejectUnknownOptions, requireFlag, requireInteger, requireName } from "../../util/validation.ts";
+import { requireFlag, requireInteger, requireName } from "../../util/validation.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
 import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanPages } from "../shared/event_scan.ts";
 import { cursorOf, scanInWriteOrder, type ScanStart, startAfter } from "./write_order_scan.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
-import { requireCanChange } from "../shared/filters.ts";
-import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
+import { requireCanChange, requireValidOptions } from "../shared/filters.ts";
 import { doubtfulGaps, recordBackfill } from "../missed/record_backfill.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
   /** Only these events, by declaration or name. Default: all that the receiver listens to. */
-  readonly events?: readonly (string | AnyEventDefinition)[] | undefined;
+  readonly events?: readonly (string | AnyEventDefinition)[];
   /** Also delivers events that were fired with their deliveries suppressed. */
   readonly includeSuppressed?: boolean | undefined;
   /** Required with `keepSettled: false`, where delivered events look undelivered and are therefore repeated. */
@@ -107,12 +107,11 @@ export async function backfill(
   const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
   const { range, match } = resolvePeriod(period, "asc", OPERATION);
   requireCanChange(core, options, OPERATION);
-  warnOfUndefinedFilters(core, OPERATION, options);
   return await new BackfillRun(core, receiver, options).run(range, { ...match, names });
 }
 
 function validate(core: Core, options: BackfillOptions): void {
-  rejectUnknownOptions(options, OPTIONS, OPERATION);
+  requireValidOptions(options, OPTIONS, OPERATION);
   const { rate, maxBacklog = Infinity } = options;
   for (const flag of FLAGS) requireFlag(options[flag], OPERATION, flag);
   if (options.after !== undefined) requireEventId(options.after, `${OPERATION} after a cursor`);
@@ -187,7 +186,8 @@ class BackfillRun {
       this.#report(next);
     }
     // Not `range.above`, because a resumed backfill has covered the events before its cursor too.
-    await recordBackfill(this.#core, gaps, resolvePeriod({ since }, "asc", OPERATION).range.above, last);
+    const { above } = resolvePeriod(definedOptions({ since }), "asc", OPERATION).range;
+    await recordBackfill(this.#core, gaps, above, last);
     return this.#totals;
   }
 

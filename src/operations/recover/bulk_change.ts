@@ -1,17 +1,22 @@
 // What `requeueDead`, `retryNow` and `dismissDeliveries` share: their options, and a rate-limited loop over the rows.
 import type { Core } from "../../core.ts";
 import type { Progress } from "../../util/progress.ts";
-import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
+import { requireInteger } from "../../util/validation.ts";
 import { BatchRateLimiter } from "./batch_rate_limiter.ts";
-import { requireCanChange, requireDeliveryIds, requireLimit, requireTarget } from "../shared/filters.ts";
+import {
+  requireCanChange,
+  requireDeliveryIds,
+  requireLimit,
+  requireTarget,
+  requireValidOptions,
+} from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
 import { scopeOf } from "../shared/preview.ts";
-import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 interface BulkOptions {
-  readonly target?: string | undefined;
-  readonly deliveryIds?: readonly string[] | undefined;
-  readonly fingerprint?: string | undefined;
+  readonly target?: string;
+  readonly deliveryIds?: readonly string[];
+  readonly fingerprint?: string;
   readonly limit?: number | undefined;
   readonly rate?: number | undefined;
   readonly dryRun?: boolean;
@@ -33,7 +38,7 @@ const OPTIONS = [
 
 /** Validates the filters, limit and rate, but not the receivers. `extra` names the operation's own options. */
 export function requireBulkOptions(options: BulkOptions, operation: string, extra: readonly string[] = []): void {
-  rejectUnknownOptions(options, [...OPTIONS, ...extra], operation);
+  requireValidOptions(options, [...OPTIONS, ...extra], operation);
   requireDeliveryIds(options.deliveryIds, operation);
   requireFingerprint(options.fingerprint, operation);
   requireTarget(options.target, operation);
@@ -56,7 +61,6 @@ export async function changeInBatches<Row extends { readonly id: string }>(
 ): Promise<number> {
   const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
   requireCanChange(core, options, operation);
-  warnOfUndefinedFilters(core, operation, options);
   const { record } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   const change = async (batch: readonly Row[]): Promise<number> => {

@@ -2,7 +2,7 @@ import type { Core, Outbox } from "../../core.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import { isSupported } from "../../storage/contract/backend.ts";
-import { rejectUnknownOptions, requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
+import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -17,6 +17,7 @@ import {
   requireLimit,
   requireReason,
   requireTarget,
+  requireValidOptions,
 } from "../shared/filters.ts";
 import { otherCopyHint } from "../../util/copies.ts";
 import { scopeOf } from "../shared/preview.ts";
@@ -25,7 +26,6 @@ import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
-import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 const log = logger(["operations"]);
 
@@ -91,8 +91,6 @@ const PAGE_IDS = 100_000;
  * and claimed ones, even if they have not started. A worker whose lease lapsed can no longer record its outcome. Use
  * `replayDeliveries` to undo, and `dismissDeliveries` for dead or orphaned ones.
  *
- * A filter that is `undefined` matches everything and logs a warning, except for `key`, which throws.
- *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
  * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key
@@ -121,7 +119,6 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
   try {
     const { core, within } = deliveryTarget(into, OPERATION);
     const filter = filterOf(options);
-    warnOfUndefinedFilters(core, OPERATION, options);
     // A storage written before targets could be selected would ignore the filter, and cancel every target.
     if (filter.target !== undefined && !isSupported(core.storage.targets.count)) {
       throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);
@@ -138,11 +135,10 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
 type Filter = Omit<CancelFilter, "limit" | "after">;
 
 function filterOf(options: CancelDeliveriesOptions): Filter {
-  rejectUnknownOptions(options, OPTIONS, OPERATION);
+  requireValidOptions(options, OPTIONS, OPERATION);
   const { receivers, target, key, eventIds, event, deliveryIds } = options;
   requireReason(options.reason, OPERATION);
-  // A key that is undefined by mistake must not select the deliveries of every key.
-  if ("key" in options) requireName(key, OPERATION, "key");
+  if (key !== undefined) requireName(key, OPERATION, "key");
   requireLimit(options.limit);
   requireFlag(options.dryRun, OPERATION, "dryRun");
   requireCallable(options.onProgress, OPERATION, "onProgress");

@@ -1,9 +1,8 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import type { EndedRecord } from "../../storage/contract/operations.ts";
 import type { Progress } from "../../util/progress.ts";
-import { rejectUnknownOptions } from "../../util/validation.ts";
 import { endedPages } from "../shared/ended.ts";
-import { requireKeys, requireReason, requireStatus } from "../shared/filters.ts";
+import { requireKeys, requireReason, requireStatus, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
@@ -78,16 +77,11 @@ export async function dismissDeliveries(outbox: Outbox, options: DismissDeliveri
 }
 
 function requireOptions(options: DismissDeliveriesOptions): void {
-  rejectUnknownOptions(options, OPTIONS, OPERATION);
+  requireValidOptions(options, OPTIONS, OPERATION);
   requireBulkOptions(options, OPERATION, OPTIONS);
   requireKeys(options.receivers, OPERATION);
   requireStatus(options.status, STATUSES, OPERATION);
   requireReason(options.reason, OPERATION);
-  // A target that is undefined by mistake must not select the deliveries of every target.
-  const unset = FILTERS.find((name) => name in options && options[name] === undefined);
-  if (unset !== undefined) {
-    throw new TypeError(`Cannot ${OPERATION}: ${unset} is undefined; give it a value, or leave it out`);
-  }
   if (FILTERS.every((name) => options[name] === undefined)) {
     throw new TypeError(
       `Cannot ${OPERATION}: give receivers, target, deliveryIds, fingerprint or status to select them`,

@@ -1,13 +1,12 @@
 import type { Core } from "../../core.ts";
-import { rejectUnknownOptions, requireCallable, requireFlag, show } from "../../util/validation.ts";
+import { requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
 import { DEAD_REASONS, type DeadReason, type MessageFilter } from "../../storage/contract/inbox.ts";
 import type { Progress } from "../../util/progress.ts";
-import { BATCH_ROWS, pagesOf, requireLimit } from "../shared/filters.ts";
+import { BATCH_ROWS, pagesOf, requireLimit, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
-import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 /** Filters for inbox messages. An omitted filter matches everything. */
 export interface MessageSelection {
@@ -75,7 +74,6 @@ export async function changeAll<Row extends MessageRow>(
   requireLimit(options.limit);
   requireFlag(options.dryRun, what, "dryRun");
   rejectSelfDeadlock(core, what);
-  warnOfUndefinedFilters(core, what, options);
   await warnOfUnknownConsumers(core, what, filter.consumers);
   let done = 0;
   if (limit === 0) return done;
@@ -115,7 +113,7 @@ export function filterOf(
   allowed: readonly string[],
   what: string,
 ): Selection {
-  rejectUnknownOptions(options, allowed, what);
+  requireValidOptions(options, allowed, what);
   const { consumers, messageIds, reasons, since, until, onProgress } = options;
   requireStrings(consumers, "consumers", what);
   requireStrings(messageIds, "messageIds", what);

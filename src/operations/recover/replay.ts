@@ -1,7 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { isIntake, type Receiver } from "../../declaration/receiver.ts";
 import { isSupported } from "../../storage/contract/backend.ts";
-import { rejectUnknownOptions, requireFlag } from "../../util/validation.ts";
+import { requireFlag } from "../../util/validation.ts";
 import type { Progress } from "../../util/progress.ts";
 import { logger } from "../../util/log.ts";
 import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
@@ -11,9 +11,8 @@ import type { NewDelivery } from "../../storage/contract/records.ts";
 import type { Reopening } from "../../storage/contract/storage.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
-import { BATCH_ROWS, requireCanChange, requireTarget } from "../shared/filters.ts";
+import { BATCH_ROWS, requireCanChange, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
-import { warnOfUndefinedFilters } from "../shared/undefined_filters.ts";
 
 const log = logger(["firing"]);
 
@@ -23,9 +22,9 @@ const EVENTS_PER_QUERY = 200;
 /** Options of {@linkcode replayEvents}. */
 export interface ReplayEventsOptions {
   /** Replays only to these durable receivers. Default: all current ones. */
-  readonly receivers?: readonly string[] | undefined;
+  readonly receivers?: readonly string[];
   /** Replays only to this fan-out target. Default: all. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /**
    * Applies each receiver's `due`, counting delays from when the event was fired. By default deliveries are due
    * immediately, with a warning if that may be early; `false` silences the warning.
@@ -105,7 +104,7 @@ export async function replayEvents(
   options: ReplayEventsOptions = {},
 ): Promise<Replayed> {
   const core = coreOf(outbox, "replay events");
-  rejectUnknownOptions(options, REPLAY_OPTIONS, "replay events");
+  requireValidOptions(options, REPLAY_OPTIONS, "replay events");
   if (!Array.isArray(eventIds)) throw new TypeError("Cannot replay events: expected a list of their ids");
   for (const id of eventIds) requireEventId(id, "replay events");
   requireReplayOptions(core, options, "replay events");
@@ -118,7 +117,6 @@ export function requireReplayOptions(core: Core, options: ReplayEventsOptions, o
   requireTarget(options.target, operation);
   requireFlag(options.respectDue, operation, "respectDue");
   requireCanChange(core, options, operation);
-  warnOfUndefinedFilters(core, operation, options);
 }
 
 /** Replays events with validated options. */

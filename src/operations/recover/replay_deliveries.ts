@@ -2,8 +2,14 @@ import { coreOf, type Outbox } from "../../core.ts";
 import { byId } from "../../storage/sql/claimed.ts";
 import { SETTLED } from "../../storage/contract/states.ts";
 import { instantOf } from "../../util/instant.ts";
-import { rejectUnknownOptions } from "../../util/validation.ts";
-import { BATCH_ROWS, batchesOf, requireDeliveryIds, requireLimit, requireStatus } from "../shared/filters.ts";
+import {
+  BATCH_ROWS,
+  batchesOf,
+  requireDeliveryIds,
+  requireLimit,
+  requireStatus,
+  requireValidOptions,
+} from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
 import { listDeliveries, type ListedDelivery } from "../inspect/list_deliveries.ts";
 import { isPreviewed } from "./reopen_preview.ts";
@@ -16,19 +22,20 @@ import {
   type ReplayPreview,
   requireReplayOptions,
 } from "./replay.ts";
+import { definedOptions } from "../../util/defined_options.ts";
 
 /** Options of {@linkcode replayDeliveries}. `deliveryIds` or `status` is required, and all given filters must match. */
 export interface ReplayDeliveriesOptions extends ReplayEventsOptions {
   /** Only these deliveries, if settled. An empty list selects none. */
-  readonly deliveryIds?: readonly string[] | undefined;
+  readonly deliveryIds?: readonly string[];
   /** Only deliveries with this status. */
-  readonly status?: "succeeded" | "dead" | "orphaned" | "cancelled" | undefined;
+  readonly status?: "succeeded" | "dead" | "orphaned" | "cancelled";
   /**
    * Only deliveries with this error fingerprint, from `deadDeliveries`. Dismissing a delivery keeps its fingerprint.
    */
-  readonly fingerprint?: string | undefined;
+  readonly fingerprint?: string;
   /** Only deliveries that were settled, for example cancelled or dismissed, at or after this time. */
-  readonly since?: Date | undefined;
+  readonly since?: Date;
   /** At most this many, the oldest first; 0 means none. Default: all. */
   readonly limit?: number | undefined;
 }
@@ -61,7 +68,7 @@ export async function replayDeliveries(
   options: ReplayDeliveriesOptions,
 ): Promise<{ readonly reopened: number }> {
   const core = coreOf(outbox, OPERATION);
-  rejectUnknownOptions(
+  requireValidOptions(
     options ??= {},
     [...REPLAY_OPTIONS, "deliveryIds", "status", "fingerprint", "since", "limit"],
     OPERATION,
@@ -109,7 +116,7 @@ async function select(
   for (const ids of deliveryIds === undefined ? [undefined] : batchesOf(deliveryIds)) {
     let after: string | undefined;
     do {
-      const page = await listDeliveries(outbox, { ...filter, deliveryIds: ids, after });
+      const page = await listDeliveries(outbox, definedOptions({ ...filter, deliveryIds: ids, after }));
       for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts)) {
         const row = { id, eventId, receiverKey, target };
         if (isPreviewed(row, options, instantOf(completedAt!, "the completion time"))) rows.push(row);

@@ -8,13 +8,13 @@ import { scopeOf } from "../shared/preview.ts";
 /** Options of {@linkcode requeueDead}. */
 export interface RequeueDeadOptions {
   /** Only deliveries to these durable receivers. Default: all, including unregistered ones. */
-  readonly receivers?: readonly string[] | undefined;
+  readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
-  readonly target?: string | undefined;
+  readonly target?: string;
   /** Only these deliveries, if dead. An empty list selects none. */
-  readonly deliveryIds?: readonly string[] | undefined;
+  readonly deliveryIds?: readonly string[];
   /** Only deliveries with this error fingerprint, from `deadDeliveries`. */
-  readonly fingerprint?: string | undefined;
+  readonly fingerprint?: string;
   /** At most this many; 0 means none. Default: all. */
   readonly limit?: number | undefined;
   /** Maximum deliveries per second (at least 1), to protect a recovering receiver. Default: unlimited. */

@@ -11,9 +11,9 @@ import type { RequeueDeadOptions } from "./requeue.ts";
 /** Options of {@linkcode retryNow}. All given filters must match. */
 export interface RetryNowOptions extends RequeueDeadOptions {
   /** Only these deliveries, if waiting. An empty list selects none. */
-  readonly deliveryIds?: readonly string[] | undefined;
+  readonly deliveryIds?: readonly string[];
   /** Only deliveries with this error fingerprint, from `failedDeliveries`. */
-  readonly fingerprint?: string | undefined;
+  readonly fingerprint?: string;
   /** Also runs deliveries that `due` or `NotYet` scheduled for later. Their due time becomes now. Default false. */
   readonly includeScheduled?: boolean;
   /** At most this many, the oldest first; 0 means none. Default: all. */

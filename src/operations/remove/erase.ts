@@ -1,19 +1,19 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import type { Progress } from "../../util/progress.ts";
 import { isEventId } from "../../util/uuid.ts";
-import { rejectUnknownOptions, requireFlag } from "../../util/validation.ts";
+import { requireFlag } from "../../util/validation.ts";
 import { ErasureRun } from "./erasure_run.ts";
-import { requireCanChange, requireEventIds } from "../shared/filters.ts";
+import { requireCanChange, requireEventIds, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 
 /** Options of {@linkcode erase}. Give exactly one of `eventIds`, `key` and `actor`. */
 export interface EraseOptions {
   /** These events, and the stored messages that have their ids. An empty list selects none. */
-  readonly eventIds?: readonly string[] | undefined;
+  readonly eventIds?: readonly string[];
   /** All events with exactly this key, and the stored messages and ranks that have it. */
-  readonly key?: string | undefined;
+  readonly key?: string;
   /** All events with exactly this actor, such as `user:42`, and the stored messages that have their ids. */
-  readonly actor?: string | undefined;
+  readonly actor?: string;
   /**
    * Also erases the events that these events and messages caused, directly or not, and continues earlier erasures that
    * had this option. Maintenance erases those that a running handler fires afterwards. Default: false.
@@ -99,7 +99,7 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
 
 // These errors never quote a value, because it may be personal data.
 function validate(options: EraseOptions): void {
-  rejectUnknownOptions(options, [...SELECTORS, "includeCaused", "dryRun", "signal", "onProgress"], OPERATION);
+  requireValidOptions(options, [...SELECTORS, "includeCaused", "dryRun", "signal", "onProgress"], OPERATION);
   if (SELECTORS.filter((name) => options[name] !== undefined).length !== 1) {
     throw new TypeError(`Cannot ${OPERATION}: give exactly one of eventIds, key and actor`);
   }

@@ -10,9 +10,9 @@ import { requireFlag } from "../../util/validation.ts";
 /** Selects events by time and position. */
 export interface EventPeriod {
   /** Only events fired at or after this time, by the firing process's clock. */
-  readonly since?: InstantLike | undefined;
+  readonly since?: InstantLike;
   /** Only events fired before this time. */
-  readonly until?: InstantLike | undefined;
+  readonly until?: InstantLike;
   /** Applies `since` and `until` to `occurredAt` instead, for backdated events. Has to scan all events. */
   readonly byOccurredAt?: boolean | undefined;
   /** Continues after this event id, or after the cursor that an earlier call reported. */

@@ -1,13 +1,52 @@
 // How operations validate a selection of rows, and split it into batches.
 import type { Core } from "../../core.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
-import { requireCallable, requireFlag, requireInteger, show } from "../../util/validation.ts";
+import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, show } from "../../util/validation.ts";
 import { byId } from "../../storage/sql/claimed.ts";
 import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { requireEventId } from "../../util/uuid.ts";
 
 /** Rows per batch. Each batch is one transaction. */
 export const BATCH_ROWS = 500;
+
+/** The options that select rows, in any operation. */
+const FILTERS: ReadonlySet<string> = new Set([
+  "actor",
+  "conditions",
+  "consumers",
+  "correlationId",
+  "deliveryIds",
+  "error",
+  "event",
+  "eventId",
+  "eventIds",
+  "events",
+  "fingerprint",
+  "key",
+  "messageIds",
+  "name",
+  "reasons",
+  "receivers",
+  "since",
+  "status",
+  "statuses",
+  "target",
+  "until",
+]);
+
+/** Throws for an option that is not `allowed`, and for a filter that is undefined. */
+export function requireValidOptions(options: object, allowed: readonly string[], operation: string): void {
+  rejectUnknownOptions(options, allowed, operation);
+  rejectUndefinedFilters(options, operation);
+}
+
+/** Throws for a filter that is present but undefined. `target: account.endpoint` would then select every target. */
+export function rejectUndefinedFilters(options: object, operation: string): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined || !FILTERS.has(name)) continue;
+    throw new TypeError(`Cannot ${operation}: the filter ${name} is undefined; give it a value, or leave it out`);
+  }
+}
 
 /** Removes duplicates and splits the list into batches. */
 export function batchesOf<T>(list: readonly T[]): T[][] {

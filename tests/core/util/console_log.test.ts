@@ -34,11 +34,7 @@ it("prints until the configuration covers the library, and counts repeats", asyn
 
 it("prints similar once-only warnings, but not again for the outbox of each request", async () => {
   const lines = await printed("outbox per request");
-  assert.deepEqual(lines.map((line) => /the filter (\w+) is undefined/.exec(line)?.[1]), [
-    "receivers",
-    "event",
-    "target",
-  ]);
+  assert.deepEqual(lines.map((line) => /receiver (\w+) is slow/.exec(line)?.[1]), ["mail", "ledger", "search"]);
 });
 
 it("follows OWED_LOG, and is quiet in tests", async () => {

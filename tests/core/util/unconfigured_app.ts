@@ -49,13 +49,11 @@ const scenarios: Record<string, () => unknown> = {
     }
   },
   async "outbox per request"() {
-    const { cancelDeliveries, createOutbox, event, receiver, requeueDead } = await import("../../../mod.ts");
-    const receivers = [receiver(event("orders.placed"), "hooks", () => {})];
-    for (const _ of [1, 2, 3]) {
-      await using outbox = createOutbox({ storage: await memoryStorage(), receivers });
-      await requeueDead(outbox, { receivers: undefined });
-      const unset: object = { event: undefined, target: undefined };
-      await cancelDeliveries(outbox, { receivers: ["hooks"], ...unset, reason: "closed" });
+    const { warnOnce } = await import("../../../src/util/once.ts");
+    for (const outbox of [{}, {}, {}]) {
+      for (const receiver of ["mail", "ledger", "search"]) {
+        warnOnce(outbox, "slow", receiver, () => log.warn("receiver {receiver} is slow", { receiver }));
+      }
     }
   },
   async cycles() {

@@ -112,10 +112,10 @@ export const cancelByKeyCases: Cases = {
     }]),
   ),
 
-  "a missing or invalid key is refused, rather than selecting every key": async (given) => {
+  "an invalid key is refused, rather than selecting every key": async (given) => {
     const outbox = given.outbox([remind]);
     await given.fire(outbox, SignedUp("7"));
-    for (const key of [undefined, null, "", 7]) {
+    for (const key of [null, "", 7]) {
       await assert.rejects(
         cancelDeliveries(outbox, { ...reminders, key: key as string }),
         /key must be a non-empty string/,

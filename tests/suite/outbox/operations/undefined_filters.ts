@@ -2,7 +2,17 @@ import assert from "node:assert/strict";
 import {
   backfill,
   cancelDeliveries,
+  deadDeliveries,
+  deadMessages,
+  deliverPending,
   discardMessages,
+  dismissDeliveries,
+  erase,
+  failedDeliveries,
+  fireAll,
+  listDeliveries,
+  listEvents,
+  listTargets,
   type Outbox,
   pause,
   reconcileMessages,
@@ -12,6 +22,7 @@ import {
   requeueDead,
   resume,
   retryNow,
+  settled,
 } from "../../../../mod.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
@@ -23,46 +34,69 @@ const OF_MESSAGES = ["consumers", "messageIds", "since", "until"];
 
 const OPERATIONS: Record<string, [filters: string[], run: (outbox: Outbox, options: object) => Promise<unknown>]> = {
   cancelDeliveries: [
-    ["receivers", "target", "event", "eventIds", "deliveryIds"],
-    (outbox, options) => cancelDeliveries(outbox, { key: "a", reason, ...options }),
+    ["receivers", "target", "key", "event", "eventIds", "deliveryIds"],
+    (outbox, options) => cancelDeliveries(outbox, { receivers: ["hooks"], reason, ...options }),
+  ],
+  dismissDeliveries: [
+    [...OF_DELIVERIES, "status"],
+    (outbox, options) => dismissDeliveries(outbox, { receivers: ["hooks"], reason, ...options }),
   ],
   requeueDead: [OF_DELIVERIES, requeueDead],
   retryNow: [OF_DELIVERIES, retryNow],
   replayEvents: [["receivers", "target"], (outbox, options) => replayEvents(outbox, [], options)],
   replayDeliveries: [
-    ["receivers", "target", "status", "fingerprint", "since"],
+    [...OF_DELIVERIES, "status", "since"],
     (outbox, options) => replayDeliveries(outbox, { deliveryIds: [], ...options }),
   ],
   backfill: [["events", "since", "until"], (outbox, options) => backfill(outbox, "hooks", options)],
   pause: [["target"], (outbox, options) => pause(outbox, { receiver: "hooks", ...options })],
   resume: [["target"], (outbox, options) => resume(outbox, { receiver: "hooks", ...options })],
+  erase: [["eventIds", "key", "actor"], (outbox, options) => erase(outbox, { key: "a", ...options })],
+  listDeliveries: [[...OF_DELIVERIES, "statuses", "key", "eventId", "error", "since", "until"], listDeliveries],
+  listEvents: [["name", "key", "correlationId", "since", "until"], listEvents],
+  listTargets: [["receivers", "target", "conditions"], listTargets],
+  deadDeliveries: [["status", "receivers", "target", "fingerprint"], deadDeliveries],
+  failedDeliveries: [["receivers", "target"], failedDeliveries],
+  settled: [["receivers"], async (outbox, options) => {
+    const [id] = await outbox.transaction((tx) => fireAll(tx, [order()]));
+    await deliverPending(outbox);
+    return await settled(outbox, id!, options);
+  }],
+  deadMessages: [[...OF_MESSAGES, "reasons"], deadMessages],
   replayMessages: [[...OF_MESSAGES, "reasons"], replayMessages],
   discardMessages: [[...OF_MESSAGES, "reasons"], discardMessages],
   reconcileMessages: [OF_MESSAGES, reconcileMessages],
 };
 
 export const undefinedFilterCases: Cases = {
-  "an undefined target cancels every target, with a warning": async (given) => {
+  "an undefined target cancels nothing": async (given) => {
     const outbox = given.outbox([hooks]);
     await given.fire(outbox, order());
-    const unset: object = { target: undefined, limit: undefined };
-    const result = await outbox.transaction((tx) => cancelDeliveries(tx, { receivers: ["hooks"], reason, ...unset }));
-    assert.deepEqual(result, { cancelled: 3 });
-    assert.deepEqual(given.logs.problems(), [
-      "warning: the filter target is undefined in a call to cancel deliveries, so it matches everything; give it a " +
-      "value, or leave it out",
-    ]);
+    const unset: object = { target: undefined };
+    await assert.rejects(outbox.transaction((tx) => cancelDeliveries(tx, { receivers: ["hooks"], reason, ...unset })), {
+      name: "TypeError",
+      message: "Cannot cancel deliveries: the filter target is undefined; give it a value, or leave it out",
+    });
+    assert.deepEqual(await deliverPending(outbox), { succeeded: 3 });
+  },
+
+  "an undefined cursor or limit is not a filter": async (given) => {
+    const outbox = given.outbox([hooks]);
+    await given.fire(outbox, order());
+    const { deliveries } = await listDeliveries(outbox, { after: undefined, limit: undefined });
+    assert.equal(deliveries.length, 3);
   },
 
   ...Object.fromEntries(
     Object.entries(OPERATIONS).map(([name, [filters, run]]) => [
-      `${name} warns once of each undefined filter, and not of an omitted one`,
+      `${name} refuses each undefined filter, and accepts an omitted one`,
       async (given: Given) => {
         const outbox = given.outbox([hooks]);
         await run(outbox, {});
-        assert.deepEqual(given.logs.problems(), []);
-        for (const filter of [...filters, ...filters]) await run(outbox, { [filter]: undefined });
-        assert.deepEqual(given.logs.problems().map((line) => /filter (\w+) is undefined/.exec(line)?.[1]), filters);
+        for (const filter of filters) {
+          const message = new RegExp(`the filter ${filter} is undefined`);
+          await assert.rejects(run(outbox, { [filter]: undefined }), { name: "TypeError", message });
+        }
       },
     ]),
   ),
