@@ -142,8 +142,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     pastTense: "Restored",
     noun: "delivery",
     explanation:
-      "Cancelled deliveries are owed again, unless their event was erased or deleted. They run now, even if " +
-      "they were scheduled for later.",
+      "Cancelled deliveries are owed again, unless their event was erased or deleted. Scheduled ones keep their time.",
     selectors: [...DELIVERY_SELECTORS, "fingerprint", "since"],
     async run(context, options) {
       const { outbox, fields } = context;

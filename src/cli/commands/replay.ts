@@ -64,8 +64,11 @@ const parser = object({
     "--since",
     message`Of those deliveries, only the ones settled from this time on: an age, or an ISO date (default UTC).`,
   ),
+  ignoreDue: option("--ignore-due", {
+    description: message`Run scheduled receivers immediately, even if that is early.`,
+  }),
   respectDue: option("--respect-due", {
-    description: message`Keep scheduled receivers' due times. By default, everything is due immediately.`,
+    description: message`Keep scheduled receivers' due times. This is the default.`,
   }),
   dryRun: dryRunOption(),
   yes: yesOption(),
@@ -110,7 +113,8 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
   if (named.length > 0 && byDelivery) {
     throw new UsageError("--status and --delivery-id select deliveries instead of events; leave out the event ids");
   }
-  const { dryRun, json, respectDue, target } = args;
+  const { dryRun, json, ignoreDue, respectDue, target } = args;
+  if (ignoreDue && respectDue) throw new UsageError("Give --ignore-due or --respect-due, not both");
   const eventIds = [...new Set(await eventIdsOf(named))];
   const request: AppRequest = { app: isId ? undefined : first, fallback: "example" };
   return await withApp(request, async (app) => {
@@ -118,12 +122,9 @@ async function execute({ app: first, ...args }: InferValue<typeof parser>): Prom
     await requireKnown(app, args.receivers, "replay to");
     const receivers = nonEmpty(args.receivers);
     const selection = byDelivery ? await ofDeliveries(outbox, args) : ofEvents(outbox, eventIds);
-    const options = { ...definedOptions({ receivers, target }), dryRun, respectDue };
+    const options = { ...definedOptions({ receivers, target }), dryRun, respectDue: !ignoreDue };
     const { unknown, code } = await warnUnknownIds(app, selection.ids);
-    const { early, ...unmatched } = await selection.inspect(options);
-    for (const key of respectDue ? [] : early) {
-      printNotice(`owed: replay ignores the due time of ${key}, which may run early; pass --respect-due to keep it`);
-    }
+    const unmatched = await selection.inspect(options);
     const change = await confirmChange<Replayed>(outbox, args, {
       run: (more, report) =>
         selection.run({

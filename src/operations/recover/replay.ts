@@ -1,9 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { isIntake, type Receiver } from "../../declaration/receiver.ts";
-import { isSupported } from "../../storage/contract/backend.ts";
 import { requireFlag } from "../../util/validation.ts";
 import type { Progress } from "../../util/progress.ts";
-import { logger } from "../../util/log.ts";
 import { ALL_EVENTS, byWriteOrder } from "../../storage/sql/event_log.ts";
 import type { EventHeader } from "../../storage/contract/event_log.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
@@ -13,8 +11,6 @@ import { requireEventId } from "../../util/uuid.ts";
 import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
 import { BATCH_ROWS, requireCanChange, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
-
-const log = logger(["firing"]);
 
 /** Events per query. Kept small because payloads are loaded too. */
 const EVENTS_PER_QUERY = 200;
@@ -26,11 +22,11 @@ export interface ReplayEventsOptions {
   /** Replays only to this fan-out target. Default: all. */
   readonly target?: string;
   /**
-   * Applies each receiver's `due`, counting delays from when the event was fired. By default deliveries are due
-   * immediately, with a warning if that may be early; `false` silences the warning.
+   * By default each receiver's `due` applies, with delays counted from when the event was fired. `false` makes every
+   * delivery due immediately, so scheduled work can run early.
    */
   readonly respectDue?: boolean;
-  /** Only counts. Anything that a `targets` function writes or fires is rolled back. */
+  /** Only counts. Anything that a `targets` or `due` function writes or fires is rolled back. */
   readonly dryRun?: boolean;
   /**
    * Checked before each batch. If aborted, the call rejects with its reason. Batches already reported to `onProgress`
@@ -67,7 +63,7 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
 
 /**
  * Delivers stored events again, to their current receivers. Settled deliveries are reset and missing ones are added,
- * all due immediately unless `respectDue` is set. Deliveries that are still owed, or whose target is no longer
+ * each due as its receiver declares. Deliveries that are still owed, or whose target is no longer
  * returned, are unchanged. All fan-out targets are resolved first; the writes then run in transactions of about 500
  * deliveries. To give past events to a new receiver, use `backfill`.
  *
@@ -78,7 +74,7 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
  * @throws {TypeError} for a malformed event id
  * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed
  * @throws the signal's reason when it aborts
- * @throws {Error} when `targets` needs a payload that cannot be decoded; nothing is changed
+ * @throws {Error} when `targets` or `due` needs a payload that cannot be decoded; nothing is changed
  * @throws the database's error when it is unreachable
  *
  * @example Deliver an event a second time
@@ -127,7 +123,6 @@ export async function replay(
   chosen?: ChosenTargets,
 ): Promise<Replayed> {
   const reopenings = await reopeningsOf(core, eventIds, options, chosen);
-  if (options.respectDue === undefined) await warnIfEarly(core, eventIds, options, chosen);
   let [done, reopened, added] = [0, 0, 0];
   for (const batch of batchesOf(reopenings)) {
     options.signal?.throwIfAborted();
@@ -149,21 +144,19 @@ async function reopeningsOf(
   options: ReplayEventsOptions,
   chosen: ChosenTargets | undefined,
 ): Promise<Reopening[]> {
-  const { target, respectDue, dryRun, signal } = options;
+  const { target, respectDue = true, dryRun, signal } = options;
   const reopenings: Reopening[] = [];
   const { eventLog } = core.storage.operations;
-  const usesHeaders = respectDue || isSupported(eventLog.headers);
   const headers = new Map<string, EventHeader>();
   for (const ids of pagesOf(eventIds)) {
     signal?.throwIfAborted();
-    for (const header of usesHeaders ? await eventLog.headers(ALL_EVENTS, { ids }, ids.length) : []) {
-      headers.set(header.id, header);
-    }
+    for (const header of await eventLog.headers(ALL_EVENTS, { ids }, ids.length)) headers.set(header.id, header);
     for (const event of await core.storage.findEvents({ ids })) {
-      if (usesHeaders && !headers.has(event.id)) continue; // committed after the replay began
-      const firedAt = respectDue ? headers.get(event.id)!.recordedAt : undefined;
+      const header = headers.get(event.id);
+      if (header === undefined) continue; // committed after the replay began
+      const firedAt = respectDue ? header.recordedAt : undefined;
       let deliveries: NewDelivery[] = [];
-      const intake = headers.get(event.id)?.isSuppressed ? await intakeOf(core, event.id) : undefined;
+      const intake = header.isSuppressed ? await intakeOf(core, event.id) : undefined;
       for (const receiver of receiversFor(core, event, options, chosen, intake && [intake])) {
         const targets = chosen?.(event.id, receiver.key);
         deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }));
@@ -172,7 +165,7 @@ async function reopeningsOf(
       if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
     }
   }
-  if (usesHeaders) reopenings.sort((a, b) => byWriteOrder(headers.get(a.eventId)!, headers.get(b.eventId)!));
+  reopenings.sort((a, b) => byWriteOrder(headers.get(a.eventId)!, headers.get(b.eventId)!));
   return reopenings;
 }
 
@@ -191,14 +184,12 @@ function batchesOf(reopenings: readonly Reopening[]): Reopening[][] {
   return batches;
 }
 
-/** What a replay would leave out or run early. */
+/** What a replay would leave out. */
 export interface ReplayPreview {
   /** The number of events that the application does not declare. */
   undeclared: number;
   /** The number of events that no selected receiver listens to. */
   noReceiver: number;
-  /** Receivers whose `due` delay has not elapsed for some event, or whose `due` is a function. */
-  readonly early: Set<string>;
 }
 
 /** Inspects the events of a replay without loading payloads or running the application's code. */
@@ -208,32 +199,15 @@ export async function previewReplay(
   options: ReplayEventsOptions,
   chosen?: ChosenTargets,
 ): Promise<ReplayPreview> {
-  const preview: ReplayPreview = { undeclared: 0, noReceiver: 0, early: new Set() };
-  const now = core.clock.now() ?? BigInt(Date.now()) * 1000n;
+  const preview: ReplayPreview = { undeclared: 0, noReceiver: 0 };
   const { eventLog } = core.storage.operations;
-  for (const ids of isSupported(eventLog.headers) ? pagesOf(eventIds) : []) {
-    for (const { id, name, recordedAt } of await eventLog.headers(ALL_EVENTS, { ids }, ids.length)) {
+  for (const ids of pagesOf(eventIds)) {
+    for (const { id, name } of await eventLog.headers(ALL_EVENTS, { ids }, ids.length)) {
       const receivers = receiversFor(core, { id, name }, options, chosen);
       if (receivers.length === 0) preview[core.registry.events.has(name) ? "noReceiver" : "undeclared"]++;
-      const ageMs = Number(now - recordedAt) / 1000;
-      for (const { key, policy: { due } } of receivers) {
-        if (typeof due === "function" || due !== undefined && due > ageMs) preview.early.add(key);
-      }
     }
   }
   return preview;
-}
-
-async function warnIfEarly(
-  core: Core,
-  eventIds: readonly string[],
-  options: ReplayEventsOptions,
-  chosen: ChosenTargets | undefined,
-): Promise<void> {
-  if (core.registry.receivers.values().every(({ policy }) => policy.due === undefined)) return;
-  for (const receiver of (await previewReplay(core, eventIds, options, chosen)).early) {
-    log.warn("replay ignores the due time of receiver {receiver}, which may run early; set respectDue", { receiver });
-  }
 }
 
 /** A suppressed event that has a delivery to the intake was fired from SQL, and is replayed there to be validated. */
@@ -258,7 +232,6 @@ function receiversFor(
 }
 
 function* pagesOf(eventIds: readonly string[]): Generator<string[]> {
-  // Id order approximates write order for a storage without an event log.
-  const ids = [...new Set(eventIds)].sort();
+  const ids = [...new Set(eventIds)];
   for (let from = 0; from < ids.length; from += EVENTS_PER_QUERY) yield ids.slice(from, from + EVENTS_PER_QUERY);
 }

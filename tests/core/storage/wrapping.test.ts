@@ -167,8 +167,7 @@ it("a storage that hides what it wraps works without the optional members, and n
   await using outbox = createOutbox({ storage, receivers: [mail] });
   const id = (await fire(outbox, Placed({ id: 1 })))!;
   assert.equal((await deliverPending(outbox)).succeeded, 1);
-  await replayEvents(outbox, [id]);
-  assert.equal((await deliverPending(outbox)).succeeded, 1);
+  await assert.rejects(replayEvents(outbox, [id]), /lacks operations\.eventLog/);
   assert.equal((await showEvent(outbox, id))?.deliveries.length, 1);
   assert.equal(await listWorkers(outbox), null);
   assert.equal((await pruneEvents(outbox)).events, 0);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { attributed, createOutbox, fire, suppressed } from "../../../mod.ts";
 import { Noted } from "../../support/cli/apps/function.ts";
+import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
 import { temporaryFile } from "../../support/databases.ts";
 
@@ -51,7 +52,19 @@ describe("the flags that select and pace past events", () => {
     assert.match(stderr, /not both/);
   });
 
-  it("replay takes --respect-due", async () => {
-    assert.equal((await json(`replay ${ids.correlated} --receiver note --respect-due --dry-run`)).added, 1);
+  it("replay keeps a receiver's due time, unless it is given --ignore-due", async () => {
+    const waitAfterReplay = async (...flags: string[]) => {
+      await using own = await shop(temporaryFile());
+      const [id] = await own.fire(1);
+      const { code, stderr } = await own.bare("replay", app("reminder"), id!, "--yes", ...flags);
+      assert.equal(code, 0, stderr);
+      const [reminder] = await own.outbox.storage.findDeliveries({ receiverKey: "remind" });
+      return reminder!.dueAt === null ? "none" : "scheduled";
+    };
+    assert.equal(await waitAfterReplay(), "scheduled");
+    assert.equal(await waitAfterReplay("--respect-due"), "scheduled");
+    assert.equal(await waitAfterReplay("--ignore-due"), "none");
+    const both = await given.command("replay", ids.correlated!, "--ignore-due", "--respect-due");
+    assert.deepEqual([both.code, both.stderr], [2, "owed: Give --ignore-due or --respect-due, not both"]);
   });
 });

@@ -8,6 +8,7 @@ import {
   fire,
   pause,
   receiver,
+  replayDeliveries,
   replayEvents,
   resume,
   RetryAfter,
@@ -237,16 +238,23 @@ export const backfillCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
   },
 
-  "replay warns about early deliveries, and keeps their time with respectDue": async (given) => {
+  "replay keeps a receiver's due time, unless respectDue is false": async (given) => {
     const ids = await pastOrders(given, 1);
     const outbox = given.outbox([onOrder("reminder", () => {}, { due: { hours: 48 } })]);
-    await replayEvents(outbox, ids);
+    await replayEvents(outbox, ids, { respectDue: false });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
-    assert.deepEqual(await replayEvents(outbox, ids, { respectDue: true }), { reopened: 1, added: 0 });
+    assert.deepEqual(await replayEvents(outbox, ids), { reopened: 1, added: 0 });
     assert.equal((await given.row()).availableAt, (await given.events())[0]!.occurredAt + 48n * HOUR);
-    assert.deepEqual(given.logs.lines("warning", "firing"), [
-      "replay ignores the due time of receiver reminder, which may run early; set respectDue",
-    ]);
+    assert.deepEqual(await deliverPending(outbox), {});
+  },
+
+  "a restored delivery waits for the time that its due function gives": async (given) => {
+    const expiry = new Date("2999-01-01T00:00:00Z");
+    const outbox = given.outbox([onOrder("expire", () => {}, { due: () => expiry })]);
+    await given.fire(outbox, order());
+    await cancelDeliveries(outbox, { receivers: ["expire"], reason: "a mistake" });
+    assert.deepEqual(await replayDeliveries(outbox, { status: "cancelled" }), { reopened: 1 });
+    assert.equal((await given.row()).availableAt, BigInt(expiry.getTime()) * 1000n);
   },
 
   "names the event whose targets fail, and loses no other when it is skipped": async (given) => {
