@@ -4,6 +4,7 @@ import type { SqlText } from "./escaped_sql.ts";
 const TABLES = {
   events: "events",
   deliveries: "deliveries",
+  cancellations: "cancellations",
   dedupeKeys: "dedupe_keys",
   locks: "locks",
   turns: "ordered_turns",

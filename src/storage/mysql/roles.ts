@@ -31,6 +31,7 @@ const RELAY: MysqlGrants = [
   ["migrations_additive", ["select"]],
   ["events", ALL],
   ["deliveries", ALL],
+  ["cancellations", ["select", "insert", "delete"]],
   ["dedupe_keys", ALL],
   ["locks", ALL],
   ["receivers", ALL],

@@ -24,6 +24,7 @@ export const RELAY: Grants = [
   ["migrations", ["select"]],
   ["events", ["select", "insert", "update", "delete"]],
   ["deliveries", ["select", "insert", "update", "delete"]],
+  ["cancellations", ["select", "insert", "delete"]],
   ["history", ["select", "insert", "delete"]],
   ["every_delivery", ["select"]],
   ["receivers", ["select", "insert", "update", "delete"]],

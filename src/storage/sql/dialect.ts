@@ -127,6 +127,7 @@ export const TARGET_SUFFIX_LENGTH = 65;
 export type Table =
   | "events"
   | "deliveries"
+  | "cancellations"
   | "receivers"
   | "declarations"
   | "heartbeats"

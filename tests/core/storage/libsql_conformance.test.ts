@@ -11,6 +11,7 @@ const tables = [
   "deliveries",
   "receivers",
   "declarations",
+  "cancellations",
   "receiver_successes",
   "receiver_limits",
   "pauses",

@@ -10,6 +10,7 @@ const tables = [
   "deliveries",
   "receivers",
   "declarations",
+  "cancellations",
   "receiver_successes",
   "receiver_limits",
   "heartbeats",

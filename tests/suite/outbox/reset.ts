@@ -68,6 +68,7 @@ export const resetCases: Cases = {
     await storage.inbox.announce("billing", [{ topic: "orders", version: 1 }]);
     await storage.operations.rememberSuccess("stock");
     await storage.heartbeats.write("worker", "{}", 60_000);
+    await database.query(`insert into ${database.table("cancellations")} values (1, 'request', 'not needed')`);
     await backgroundWork(outbox);
     const before = await countRows(database);
     assert.deepEqual(Object.keys(before).filter((name) => before[name] === 0), [], "Give each table a row above");

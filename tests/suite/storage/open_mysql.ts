@@ -15,6 +15,7 @@ const tables = [
   "receiver_limits",
   "heartbeats",
   "declarations",
+  "cancellations",
   "pauses",
   "notes",
   ...ofConsumers,

@@ -16,6 +16,7 @@ const tables = [
   "receiver_limits",
   "heartbeats",
   "declarations",
+  "cancellations",
   "pauses",
   "notes",
   ...ofConsumers,

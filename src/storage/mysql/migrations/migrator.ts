@@ -29,6 +29,7 @@ import type { MysqlSession } from "../session.ts";
 import { DATABASE_CLOCK, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import { createTables } from "./001_tables.ts";
 import { createDeclarations } from "./002_declarations.ts";
+import { safeDefaults } from "./003_safe_defaults.ts";
 import { existingObjects, objectsCreatedBy } from "./schema_objects.ts";
 
 /** The number of migrations in 0.3.0, the first release for MySQL. */
@@ -48,6 +49,7 @@ export function mysqlMigrations(prefix: string): readonly Migration[] {
   return [
     { version: 1, name: "tables", sql: createTables(prefix) },
     { version: 2, name: "declarations", sql: createDeclarations(prefix) },
+    { version: 3, name: "safe_defaults", sql: safeDefaults(prefix) },
   ];
 }
 

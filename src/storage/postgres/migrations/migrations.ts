@@ -12,6 +12,7 @@ import { TARGET_INDEXES } from "./009_target_indexes.ts";
 import { HEARTBEATS } from "./010_heartbeats.ts";
 import { FIRE_FUNCTION } from "./011_fire_function.ts";
 import { DECLARATIONS } from "./012_declarations.ts";
+import { SAFE_DEFAULTS } from "./013_safe_defaults.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -27,6 +28,7 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "heartbeats", text: HEARTBEATS },
   { name: "fire_function", text: FIRE_FUNCTION },
   { name: "declarations", text: DECLARATIONS },
+  { name: "safe_defaults", text: SAFE_DEFAULTS },
 ];
 
 /** The number of migrations in 0.1.0. */

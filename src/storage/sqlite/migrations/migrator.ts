@@ -21,6 +21,7 @@ import { targets } from "./007_targets.ts";
 import { heartbeats } from "./008_heartbeats.ts";
 import { latencyIndex } from "./009_latency_index.ts";
 import { declarations } from "./010_declarations.ts";
+import { safeDefaults } from "./011_safe_defaults.ts";
 import type { OpenTransaction } from "../drivers/client.ts";
 import type { Statements } from "../statements/statements.ts";
 import { CLOCK } from "../statements/fragments/time.ts";
@@ -53,6 +54,7 @@ export function migrationsFor(names: Names): readonly Migration[] {
     { version: 8, name: "heartbeats", sql: heartbeats(names) },
     { version: 9, name: "latency_index", sql: latencyIndex(names) },
     { version: 10, name: "declarations", sql: declarations(names) },
+    { version: 11, name: "safe_defaults", sql: safeDefaults(names) },
   ];
 }
 

@@ -8,6 +8,7 @@ export function tablesOf(names: Names) {
   return {
     events: names("events"),
     deliveries: names("deliveries"),
+    cancellations: names("cancellations"),
     receivers: names("receivers"),
     declarations: names("declarations"),
     limits: names("receiver_limits"),

@@ -13,6 +13,7 @@ const tables = [
   "deliveries",
   "receivers",
   "declarations",
+  "cancellations",
   "receiver_successes",
   "receiver_limits",
   "pauses",
