@@ -23,7 +23,7 @@ export interface RankedMessage extends ConsumedMessage {
 export interface RetryOptions {
   /**
    * Attempts before a message is dead, 1 to 32767. Fixed when it is first parked. Default: the setting `maxAttempts`,
-   * 5.
+   * 20.
    */
   readonly maxAttempts?: number;
   /** The delay between attempts. Default: the setting `backoff`, 2 seconds doubling up to 1 hour, with full jitter. */

@@ -36,7 +36,7 @@ export interface Settings {
   readonly notifyCoalesce?: Duration;
   /** Retry backoff for receivers that set none. Default base 2 seconds, cap 1 hour. */
   readonly backoff?: Backoff;
-  /** Attempts before a delivery is dead, fixed when the event is fired. Default 5. */
+  /** Attempts before a delivery is dead, fixed when the event is fired. Default 20, which span hours. */
   readonly maxAttempts?: number;
   /** Claims that may lapse without an outcome before the delivery is dead. Default 5. */
   readonly maxLapses?: number;
@@ -195,7 +195,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     notifyCoalesceMs: resolveNotifyCoalesce(given.notifyCoalesce),
     backoffBaseMs: base,
     backoffCapMs: cap,
-    maxAttempts: integer("maxAttempts", 5, 1, 32767),
+    maxAttempts: integer("maxAttempts", 20, 1, 32767),
     maxLapses: integer("maxLapses", 5, 1, 32767),
     maxRetryAfterMs: duration("maxRetryAfter", { days: 1 }),
     orphanAfterMs: duration("orphanAfter", { minutes: 15 }),

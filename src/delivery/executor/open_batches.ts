@@ -5,6 +5,8 @@ import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
+const ISOLATION_INTERVAL = 5;
+
 /** Admits the members of a batch that stops accepting others. It may delay the handler by up to `maxWaitMs`. */
 type OnClosed = (members: ReadonlySet<Attempt>, maxWaitMs: number) => Promise<void>;
 
@@ -108,12 +110,15 @@ function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undef
 
 /** A target's probe is likely to fail, and must not fail other targets' deliveries with it. */
 function needsOwnBatch(attempt: Attempt): boolean {
-  return attempt.probesTarget || isLastRetry(attempt);
+  return attempt.probesTarget || isIsolatedRetry(attempt);
 }
 
-/** A final retry runs in its own batch, so that another delivery's error cannot dead-letter it. */
-function isLastRetry({ number, delivery }: Attempt): boolean {
-  return number > 1 && number >= delivery.maxAttempts;
+/**
+ * Every fifth attempt runs in its own batch, so that another delivery's error cannot hold it up for long. So does the
+ * final retry, so that such an error cannot dead-letter it.
+ */
+function isIsolatedRetry({ number, delivery }: Attempt): boolean {
+  return number % ISOLATION_INTERVAL === 0 || (number > 1 && number >= delivery.maxAttempts);
 }
 
 function isForBatch({ receiver }: Attempt): boolean {

@@ -30,7 +30,7 @@ import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
 
 /** The attempt limit of a replayed message whose inbox row, which held its own limit, was deleted by hand. */
-export const RESTORED_MAX_ATTEMPTS = 5;
+export const RESTORED_MAX_ATTEMPTS = 20;
 
 const PROCESS = "process a message";
 

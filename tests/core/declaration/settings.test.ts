@@ -81,7 +81,7 @@ describe("settings", () => {
       notifyCoalesceMs: 10,
       backoffBaseMs: 2000,
       backoffCapMs: 3_600_000,
-      maxAttempts: 5,
+      maxAttempts: 20,
       maxLapses: 5,
       maxRetryAfterMs: 86_400_000,
       orphanAfterMs: 900_000,

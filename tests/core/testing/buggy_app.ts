@@ -31,7 +31,7 @@ for (const title of ["first", "second"]) {
     await using _cleanup = shared ? { [Symbol.asyncDispose]: () => resetOutbox(outbox) } : outbox;
     const payload = { email: "ann@example.com" };
     await outbox.transaction((tx) => fire(tx, SignedUp(payload)));
-    assert.deepEqual(await drainOutbox(outbox), { failed: 4, dead: 1 });
+    assert.deepEqual(await drainOutbox(outbox), { failed: 19, dead: 1 });
     const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload }));
     assert.equal(await receiveMessage(crm, { topic: "users", id: null, key: null, headers: {}, body }), "parked");
   });

@@ -8,7 +8,7 @@ it("prints each kind of failure once, with the next step and without the error's
   const expected = [
     /^owed error: \[eu\] on-commit receiver cache failed to handle event orders\.placed \(Error\); .* logErrorDetails\. For retries, remove mode/,
     /^owed warning: .*orders\.placed was fired outside a transaction: .*joinTransaction\(outbox, trx\).* hangs.*Better Auth.*sqlIntake\(\): see docs\/guides\/existing-application\.md.*warnOutsideTransaction: false/,
-    /^owed warning: \[eu\] receiver mail failed .* attempt 1 of 5 .* delivery (\d+) will be retried in .*"owed show PATH\/TO\/outbox\.ts \1 --outbox eu"/,
+    /^owed warning: \[eu\] receiver mail failed .* attempt 1 of 20 .* delivery (\d+) will be retried in .*"owed show PATH\/TO\/outbox\.ts \1 --outbox eu"/,
     /^owed error: \[eu\] receiver sms failed .* delivery (\d+) is dead .*"owed requeue \S+ --delivery-id \1 --outbox eu".*"owed dead \S+ --outbox eu"/,
     /^owed warning: \[eu\] receiver sms says a\\nb\\u001b$/,
     /^owed warning: \[eu\] found no running relay that serves lane slow; .*--lane slow/,

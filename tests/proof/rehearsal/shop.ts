@@ -23,7 +23,7 @@ import {
 import { createHealthApp, type HealthApp } from "../../../src/http/mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Link } from "./database.ts";
-import { type Call, type Handler, type Order, type Probe, RECEIVERS, type World } from "./world.ts";
+import { type Call, type Handler, MAX_ATTEMPTS, type Order, type Probe, RECEIVERS, type World } from "./world.ts";
 
 export const SCHEMA = ["create table prices (cents integer)", "create table entries (order_id integer, handler text)"];
 
@@ -92,7 +92,7 @@ export class Shop {
       storage: link.storage,
       receivers: this.#receivers().filter(({ key }) => key !== without),
       tasks: { enqueue: (task) => Promise.resolve(world.tasks.push(task)) },
-      settings: orphanAfter ? { orphanAfter } : {},
+      settings: { maxAttempts: MAX_ATTEMPTS, ...orphanAfter && { orphanAfter } },
     });
     // A machine that runs several shops and their servers can exceed the default timeout.
     this.#health = createHealthApp(this.outbox, { timeout: { seconds: 10 } });

@@ -9,6 +9,9 @@ export type Handler = typeof RECEIVERS[number] | "billing" | "points";
 /** These write a row to `entries` in the transaction that records their success. */
 export const TRANSACTIONAL: readonly Handler[] = ["books", "billing"];
 
+/** Fewer than the default, so that an incident need not wait hours for a failing delivery to be dead. */
+export const MAX_ATTEMPTS = 5;
+
 export const PROBES = ["/livez", "/readyz"] as const;
 export type Probe = typeof PROBES[number];
 

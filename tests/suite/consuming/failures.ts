@@ -97,7 +97,7 @@ export const failureCases: Cases = {
     assert.deepEqual(await retryParked(consumer), [], "Not before its backoff is over");
     fails = false;
     assert.deepEqual(await again(given, consumer), ["processed"]);
-    assert.deepEqual(seen, [[1, 5, 88, "1", "order-88"], [2, 5, 88, "1", "order-88"]]);
+    assert.deepEqual(seen, [[1, 20, 88, "1", "order-88"], [2, 20, 88, "1", "order-88"]]);
     assert.deepEqual(await given.notes(), ["order 88"]);
     assert.deepEqual((await inbox(given)).map(({ status, attempts, has_body }) => [status, attempts, has_body]), [[
       "processed",
@@ -134,15 +134,15 @@ export const failureCases: Cases = {
     assert.deepEqual(await states(given), ["parked 1"]);
   },
 
-  "dead-letters after five failures, keeping reason, error, attempts, headers and body": async (
+  "dead-letters after 20 failures, keeping reason, error, attempts, headers and body": async (
     given,
   ) => {
     const told: unknown[] = [];
     const consumer = billing(given, failing(new Error("no luck")), { onDead: (message) => void told.push(message) });
     const sent = message({ headers: { "x-shop": "1" } });
     const outcomes: string[] = [await receiveMessage(consumer, sent)];
-    for (const _ of upTo(4)) outcomes.push(...await again(given, consumer));
-    assert.deepEqual(outcomes, ["parked", "parked", "parked", "parked", "dead"]);
+    for (const _ of upTo(19)) outcomes.push(...await again(given, consumer));
+    assert.deepEqual(outcomes, [...Array(19).fill("parked"), "dead"]);
     assert.deepEqual(await again(given, consumer), []);
     const [one, ...more] = await given.storage.inbox.dead({ limit: 10 });
     assert.deepEqual(more, []);
@@ -153,7 +153,7 @@ export const failureCases: Cases = {
       key: "order-88",
       reason: "exhausted",
       error: "Error: no luck",
-      attempts: 5,
+      attempts: 20,
     });
     assert.deepEqual(told, [{ consumer: "billing", messageId, topic, reason, error, attempts }]);
     const hex = given.dialect === "postgres" ? "encode(body, 'hex')" : "hex(body)";
@@ -163,7 +163,7 @@ export const failureCases: Cases = {
     assert.equal(String(kept!.body).toLowerCase(), Buffer.from(sent.body).toString("hex"));
     const headers = typeof kept!.headers === "string" ? JSON.parse(kept!.headers) : kept!.headers;
     assert.deepEqual(headers, { "x-shop": "1" });
-    assert.deepEqual(await states(given), ["dead 5"]);
+    assert.deepEqual(await states(given), ["dead 20"]);
     assert.equal(await receiveMessage(consumer, sent), "duplicate", "When it comes again it is known");
   },
 

@@ -1,8 +1,7 @@
 /** Checks how often, and in which order, handlers were called. */
 import type { Truth, Violation } from "../truth.ts";
-import { type Call, isOrdered, nameOf, TRANSACTIONAL, type Work } from "../world.ts";
+import { type Call, isOrdered, MAX_ATTEMPTS, nameOf, TRANSACTIONAL, type Work } from "../world.ts";
 
-const MAX_ATTEMPTS = 5;
 /** An outcome is recorded within this time, so a later crash is no reason to run again. */
 const RECORDING_MS = 5_000;
 /** Work that backs off keeps within each limit: `calls` at once, and one more for each `everyMs` since the first. */

@@ -96,7 +96,7 @@ export const aroundCases: Cases = {
       receiverKey: "partner",
       target: "a",
       attempt: 1,
-      maxAttempts: 5,
+      maxAttempts: 20,
     }]);
   },
 
@@ -154,7 +154,7 @@ export const aroundCases: Cases = {
     assert.deepEqual([row.status, row.attempts, row.lastError], ["failed", 1, "RangeError: no tenant"]);
     assert.deepEqual(failures, ["failed RangeError: no tenant"]);
     assert.deepEqual(given.logs.problems(), [
-      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RangeError); ` +
+      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 20 (RangeError); ` +
       `delivery ${row.id} will be retried in N s`,
     ]);
     assert.deepEqual(given.logs.lines("error"), []);

@@ -89,6 +89,17 @@ export const batchCases: Cases = {
     assert.deepEqual(await given.notes(), ["1", "3"]);
   },
 
+  "a bad payload holds up the rest of its batch for only four attempts": async (given) => {
+    const { batches, recording } = recorder({}, (orders) => {
+      if (orders.some(({ orderId }) => orderId === 2)) throw new Error("no luck");
+    });
+    const outbox = given.outbox([recording]);
+    await given.fire(outbox, ...upTo(3).map(order));
+    for (const hours of upTo(5)) await deliverPending(outbox, { now: later({ hours }) });
+    assert.deepEqual(batches.map((batch) => batch.length), [3, 3, 3, 3, 1, 1, 1]);
+    assert.deepEqual(await given.outcomes(), ["stock succeeded 5", "stock failed 5", "stock succeeded 5"]);
+  },
+
   "one transaction carries the work and every acknowledgement": async (given) => {
     let opened = 0;
     const storage = given.changed({

@@ -55,7 +55,7 @@ export const failureLogCases: Cases = {
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });
     await deliverPending(given.outbox([receiver(Stricter, "stock", () => {})]));
     assert.deepEqual(given.logs.problems(), [
-      `error: receiver stock failed to handle event orders.placed on attempt 1 of 5 (PayloadUndecodable): ` +
+      `error: receiver stock failed to handle event orders.placed on attempt 1 of 20 (PayloadUndecodable): ` +
       `the event's schema rejected the payload; delivery ${(await given.row()).id} is dead and will not be retried`,
     ]);
     assert.ok(!given.logs.everything.includes(String(Number.MAX_SAFE_INTEGER)));
@@ -79,7 +79,7 @@ export const failureLogCases: Cases = {
       const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload: {} }));
       assert.equal(await receiveMessage(stock, { topic: "orders", id: null, key: null, headers: {}, body }), "dead");
       assert.deepEqual(given.logs.problems().slice(-2), [
-        `error: receiver ${name} failed to handle event orders.placed on attempt 1 of 5 ${cause}; ` +
+        `error: receiver ${name} failed to handle event orders.placed on attempt 1 of 20 ${cause}; ` +
         `delivery ${(await given.row(name)).id} is dead and will not be retried`,
         `error: consumer ${name} failed to handle message 1 of orders on attempt 1 ${cause}; ` +
         "the message is dead and will not be retried",
@@ -135,7 +135,7 @@ export const failureLogCases: Cases = {
     const outbox = given.outbox([failing("mail", { giveUpAfter: { hours: 1 } }, throttled)]);
     await given.fire(outbox, order());
     for (const minutes of [1, 30, 62, 90]) await deliverPending(outbox, { now: later({ minutes }) });
-    const line = "receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); " +
+    const line = "receiver mail failed to handle event orders.placed on attempt 1 of 20 (RetryAfter); " +
       `delivery ${(await given.row()).id}`;
     const deferred = `warning: ${line} will be retried in N s, and this attempt does not count`;
     assert.deepEqual(given.logs.problems("delivery"), [
@@ -154,9 +154,9 @@ export const failureLogCases: Cases = {
     await deliverPending(outbox);
     const [gone, slow] = (await given.rows()).map((row) => row.id);
     assert.deepEqual(given.logs.problems("delivery"), [
-      `error: receiver gone failed to handle event orders.placed on attempt 1 of 5 (PermanentFailure); ` +
+      `error: receiver gone failed to handle event orders.placed on attempt 1 of 20 (PermanentFailure); ` +
       `delivery ${gone} is dead and will not be retried`,
-      `warning: receiver slow failed to handle event orders.placed on attempt 1 of 5 (${ReceiverTimeout.name}); ` +
+      `warning: receiver slow failed to handle event orders.placed on attempt 1 of 20 (${ReceiverTimeout.name}); ` +
       `delivery ${slow} will be retried in N s`,
     ]);
   },

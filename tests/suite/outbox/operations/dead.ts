@@ -112,8 +112,8 @@ export const deadCases: Cases = {
 export const failedCases: Cases = {
   "groups retrying deliveries and shows the next one due": async (given) => {
     const outbox = given.outbox([
-      failing("mail"),
-      failing("sms", {}, new TypeError("line 7 is busy")),
+      failing("mail", { maxAttempts: 5 }),
+      failing("sms", { maxAttempts: 5 }, new TypeError("line 7 is busy")),
       onOrder("stock"),
     ]);
     const [first] = await given.fire(outbox, order());

@@ -64,7 +64,7 @@ export const showCases: Cases = {
     const of = deliveries.map((
       { receiverKey, status, attempts, maxAttempts },
     ) => [receiverKey, status, attempts, maxAttempts]);
-    assert.deepEqual(of, [["stock", "succeeded", 1, 5], ["mail", "failed", 1, 2], ["sms", "dead", 1, 1]]);
+    assert.deepEqual(of, [["stock", "succeeded", 1, 20], ["mail", "failed", 1, 2], ["sms", "dead", 1, 1]]);
     const [stock, mail, sms] = deliveries;
     assert.match(stock!.claimedBy!, /^w\b/);
     assert.ok(stock!.owedSince <= stock!.claimedAt! && stock!.claimedAt! <= stock!.completedAt!);

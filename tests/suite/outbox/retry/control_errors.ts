@@ -70,7 +70,7 @@ export const thrownCases: Cases = {
     assert.notEqual(row.completedAt, null);
     assert.deepEqual(told.map(({ attempt, status, error }) => [attempt, status, error]), [[1, "dead", row.lastError]]);
     assert.deepEqual(given.logs.problems(), [
-      `error: receiver partner failed to handle event orders.placed on attempt 1 of 5 (PermanentFailure); ` +
+      `error: receiver partner failed to handle event orders.placed on attempt 1 of 20 (PermanentFailure); ` +
       `delivery ${row.id} is dead and will not be retried`,
     ]);
     assert.deepEqual(await drainOutbox(outbox, { now: later({ hours: 100 }) }), {});
@@ -177,7 +177,7 @@ export const thrownCases: Cases = {
     const { id } = await given.row();
     assert.deepEqual(given.logs.lines("warning"), [
       `receiver partner asked to retry delivery ${id} after 2 d; capped at maxRetryAfter, 1 d`,
-      `receiver partner failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `receiver partner failed to handle event orders.placed on attempt 1 of 20 (RetryAfter); ` +
       `delivery ${id} will be retried in 1 d`,
     ]);
     const { asked: askedSeconds, most } = given.logs.propertiesOf("capped at");

@@ -71,7 +71,7 @@ export const deferralCases: Cases = {
       error: "RetryAfter: daily quota",
     }]);
     assert.deepEqual(given.logs.problems(), [
-      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `warning: receiver mail failed to handle event orders.placed on attempt 1 of 20 (RetryAfter); ` +
       `delivery ${row.id} will be retried in N s, and this attempt does not count`,
     ]);
   },
@@ -186,7 +186,7 @@ export const deferralCases: Cases = {
     );
     assert.deepEqual(told.map(({ status, attempt, error }) => [status, attempt, error]), [["dead", 1, row.lastError]]);
     assert.deepEqual(given.logs.problems(), [
-      `error: receiver mail failed to handle event orders.placed on attempt 1 of 5 (RetryAfter); ` +
+      `error: receiver mail failed to handle event orders.placed on attempt 1 of 20 (RetryAfter); ` +
       `delivery ${row.id} is dead and will not be retried`,
     ]);
   },

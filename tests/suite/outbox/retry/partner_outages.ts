@@ -18,6 +18,7 @@ const MINUTE = 60_000;
 const Synced = event<{ n: number }>("crm.synced", { key: ({ n }) => String(n % 20) });
 const BREAKER = {
   circuitBreaker: true,
+  maxAttempts: 5,
   giveUpAfter: { days: 2 },
   backoff: { base: { seconds: 2 }, cap: { hours: 1 } },
 } as const;
