@@ -49,8 +49,9 @@ export class DatabaseWait {
    * asks the server once whether it has TLS, and calling the application's function, which may query it.
    */
   async untilServerAnswers(): Promise<void> {
-    if (!process.env.DATABASE_URL) return;
-    const { storage, address } = await openStorage();
+    const url = process.env.DATABASE_URL;
+    if (!url) return;
+    const { storage, address } = await openStorage(url);
     try {
       if (!/^(file:|:memory:)/i.test(address)) await this.retry(() => storage.pendingMigrations());
     } catch {

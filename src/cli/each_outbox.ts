@@ -3,7 +3,7 @@ import { withOutboxName } from "../util/outbox_name.ts";
 import { printResult } from "./command.ts";
 import { exitCodes } from "./exit_codes.ts";
 import { type App, type AppRequest, openApps } from "./open_app.ts";
-import { isTerminal, type Lines, printLines, printNotice, widthOf } from "./output.ts";
+import { isTerminal, type Lines, printLines, widthOf } from "./output.ts";
 import { formatError, reportFailure } from "./report_failure.ts";
 
 /** What a command found or did in one outbox. */
@@ -11,8 +11,6 @@ export interface Report {
   /** Absent if the command prints only text. */
   readonly document?: object;
   readonly text: (width: number | undefined) => Lines;
-  /** A line for standard error, after the text. */
-  readonly notice?: string | undefined;
   /** The exit code; 0 by default. */
   readonly code?: number;
 }
@@ -35,11 +33,10 @@ export async function reportOnEach(
   for (const app of apps) {
     await withOutboxName(app.outboxName, async () => {
       try {
-        const { document, text, notice, code = exitCodes.ok } = await work(app);
+        const { document, text, code = exitCodes.ok } = await work(app);
         worst = Math.max(worst, code);
         documents.set(app.outboxName, document);
         if (isText) await printLines([isRecord ? `${app.outboxName}:` : [], text(widthOf(process.stdout))].flat());
-        if (notice !== undefined) printNotice(notice);
         if (isText && json !== null && app !== apps.at(-1)) await printLines("");
       } catch (error) {
         if (!isRecord) throw error;

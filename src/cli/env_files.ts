@@ -3,8 +3,8 @@
  * @module
  */
 import { spawnSync } from "node:child_process";
-import { existsSync, readFileSync, statSync } from "node:fs";
-import { basename, resolve } from "node:path";
+import { readFileSync, statSync } from "node:fs";
+import { basename } from "node:path";
 import process from "node:process";
 import { shellWord } from "../util/command_line.ts";
 import { mayRead, maySet, readVariable } from "../util/environment.ts";
@@ -13,8 +13,6 @@ import { type EnvFile, expandAsBun, expandVariables, parseEnvFile } from "./env_
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
 
-/** The default database, in the working directory. */
-export const DEFAULT_FILE = "owed.db";
 const SELECTS_DATABASE = /^(DATABASE_URL|OWED_SCHEMA|OWED_PREFIX|TURSO_AUTH_TOKEN|PG[A-Z]+)$/;
 /** Drivers connect by these when an application passes them no URL. */
 const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
@@ -23,32 +21,19 @@ const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 export type LoadedVariables = ReadonlyMap<string, string | undefined>;
 
 let hasNamedFiles = false;
-let hasWarnedOfDatabase = false;
 
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
 export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
   hasNamedFiles = paths.length > 0;
-  hasWarnedOfDatabase = false;
   if (hasNamedFiles) return loadNamedFiles(paths);
   if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
   return new Map();
 }
 
-/** Warns if an environment file in the working directory names a database other than the default. */
-export function warnOfUnusedDatabase(): void {
-  const path = fileNamingDatabase();
-  if (path === undefined) return;
-  hasWarnedOfDatabase = true;
-  printNotice(
-    `owed: warning: ${path} names another database than ${DEFAULT_FILE}, which this command uses; pass ` +
-      `--env-file ${path} to use that one, or set DATABASE_URL=file:${DEFAULT_FILE}`,
-  );
-}
-
 /** Warns if an application that opens its own database was loaded without the URL in its environment file. */
 export function warnOfUnloadedUrl(): void {
   const path = readVariable("DATABASE_URL") ? undefined : fileNamingDatabase();
-  if (path === undefined || hasWarnedOfDatabase) return;
+  if (path === undefined) return;
   printNotice(
     `owed: warning: DATABASE_URL is not set; if the application needs the one in ${path}, pass --env-file ${path}`,
   );
@@ -72,8 +57,9 @@ function hasUnsetVariable({ variables }: ConventionalFile): boolean {
   return [...variables].some(([name, value]) => maySet(name) && !readVariable(name) && readVariable(name) !== value);
 }
 
-function fileNamingDatabase(): string | undefined {
-  return conventionalFiles().find(({ variables }) => !isDefault(variables.get("DATABASE_URL")))?.path;
+/** The environment file in the working directory that sets `DATABASE_URL`, whether or not it was loaded. */
+export function fileNamingDatabase(): string | undefined {
+  return conventionalFiles().find(({ variables }) => variables.get("DATABASE_URL"))?.path;
 }
 
 function loadNamedFiles(paths: readonly string[]): LoadedVariables {
@@ -151,8 +137,7 @@ function loadBunFiles(): void {
   const added = Object.keys(variables).filter((name) => process.env[name] === undefined);
   // Take the database from the files only if none is in use yet. The current one may hold owed deliveries, and the
   // files may be a developer's.
-  const setsDatabase = added.includes("DATABASE_URL") && !POSTGRES_ADDRESS.some(readVariable) &&
-    (!existsSync(DEFAULT_FILE) || isDefault(variables.DATABASE_URL));
+  const setsDatabase = added.includes("DATABASE_URL") && !POSTGRES_ADDRESS.some(readVariable);
   const ignored = setsDatabase ? [] : added.filter((name) => SELECTS_DATABASE.test(name));
   const loaded = added.filter((name) => !ignored.includes(name));
   for (const name of loaded) process.env[name] = variables[name];
@@ -194,8 +179,4 @@ function conventionalFiles(): ConventionalFile[] {
 
 function readEnvFile(path: string): EnvFile {
   return parseEnvFile(decodeText(readFileSync(path)));
-}
-
-function isDefault(url: string | undefined): boolean {
-  return !url || resolve(url.replace(/^file:/i, "")) === resolve(DEFAULT_FILE);
 }

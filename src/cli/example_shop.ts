@@ -9,6 +9,7 @@ import { realSleep } from "../util/clock.ts";
 import { type AppModule, loadModule } from "./app_module.ts";
 import { UsageError } from "./exit_codes.ts";
 import { importApp } from "./import_app.ts";
+import { type OpenedStorage, openStorage } from "./open_storage.ts";
 
 /** The example shop, opened on a database. */
 export interface ExampleShop {
@@ -19,20 +20,35 @@ export interface ExampleShop {
   readonly database: string;
 }
 
+/** The shop's database if `DATABASE_URL` is not set, in the working directory. No other application has a default. */
+const SHOP_FILE = "owed.db";
 const RECHECK_MS = 5000;
 
 /** @throws {Error} if the shop does not load. A copy installed from Git has the shop, but not its dependencies. */
 export async function loadExampleShop(name: string): Promise<AppModule> {
   const url = exampleShopUrl();
+  if (url === undefined) {
+    throw new UsageError(
+      "Cannot start without an application: name the module that exports its outbox, as ./outbox.ts",
+    );
+  }
   return await loadModule(() => importApp(url), name, "name the module that exports your outbox, as ./outbox.ts");
 }
 
-/** @throws {UsageError} if this copy of the library has no examples */
-function exampleShopUrl(): string {
+/** Opens the shop's own file, which the command creates and migrates. */
+export async function openShopFile(): Promise<OpenedStorage> {
+  return { ...await openStorage(`file:${SHOP_FILE}`), migratesItself: true };
+}
+
+/** Whether this copy of the library has the shop, and the shop's file is in the working directory. */
+export function hasShopFile(): boolean {
+  return exampleShopUrl() !== undefined && existsSync(SHOP_FILE);
+}
+
+function exampleShopUrl(): string | undefined {
   const url = new URL("../../examples/shop/outbox.ts", import.meta.url);
   // From the bundle in dist/, that path would lead out of the package.
-  if (url.protocol === "file:" && import.meta.url.endsWith(".ts") && existsSync(url)) return url.href;
-  throw new UsageError("Cannot start without an application: name the module that exports its outbox, as ./outbox.ts");
+  return url.protocol === "file:" && import.meta.url.endsWith(".ts") && existsSync(url) ? url.href : undefined;
 }
 
 /** @throws {UsageError} if the database holds anything but the shop's data */

@@ -22,8 +22,7 @@ and status cover them all.`,
 /** A test compares these with the variables that the source reads, and with docs/reference/configuration.md. */
 const VARIABLES = {
   DATABASE_URL: "The database, unless APP builds its own storage: postgres://, mysql://, file:, :memory:, libsql://, " +
-    "http(s):// or ws(s)://. Default: the file owed.db in the working directory. Only that file and :memory: are " +
-    "migrated automatically.",
+    "http(s):// or ws(s)://. Only :memory: is migrated automatically.",
   "PG*": "Postgres settings that the URL omits, as in libpq.",
   TURSO_AUTH_TOKEN: "The token for a libSQL server.",
   OWED_SCHEMA: "The Postgres schema. Default: owed.",

@@ -10,8 +10,8 @@ import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { createOutbox } from "../outbox.ts";
 import { type AppModule, buildOutbox, isAnyOutbox, isRecord, loadModule, nameOf, requireOutbox } from "./app_module.ts";
-import type { LoadedVariables } from "./env_files.ts";
-import { type ExampleShop, loadExampleShop, requireOnlyShopData } from "./example_shop.ts";
+import { fileNamingDatabase, type LoadedVariables } from "./env_files.ts";
+import { type ExampleShop, hasShopFile, loadExampleShop, openShopFile, requireOnlyShopData } from "./example_shop.ts";
 import { UsageError } from "./exit_codes.ts";
 import { importApp } from "./import_app.ts";
 import { configureLogging, logLevel } from "./logging.ts";
@@ -35,8 +35,6 @@ export interface App {
   readonly label: string;
   /** Whether the database is migrated automatically. */
   readonly migratesItself: boolean;
-  /** Whether the database is the default file, for lack of `DATABASE_URL`, and did not exist before this command. */
-  readonly isNewDefaultFile: boolean;
   /** An application with its declarations, or direct table access without any. */
   readonly kind: "declared" | "tables";
   /** Present if the application is the example shop. */
@@ -55,10 +53,12 @@ export interface AppRequest {
   /** What the command line names. */
   readonly app: string | undefined;
   /**
-   * The fallback when no application is named or built in. `tables` needs no declarations; `new tables` may also create
-   * the default file. `example` loads the example shop.
+   * The fallback when no application is named or built in. `tables` needs no declarations. `example` loads the example
+   * shop.
    */
-  readonly fallback: "tables" | "new tables" | "example";
+  readonly fallback: "tables" | "example";
+  /** Whether the command migrates, or prints migrations. It then never uses a default database. */
+  readonly isMigration?: boolean;
   /** Receiver keys to register as placeholders when there is no application. */
   readonly receivers?: readonly string[];
   /** Whether the command works without connecting. */
@@ -109,7 +109,7 @@ export async function openApp(request: AppRequest): Promise<App> {
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
 export async function openApps(request: AppRequest, needsOne = false): Promise<Apps> {
-  const { fallback, receivers = [], isOffline = false } = request;
+  const { fallback, isOffline = false } = request;
   const { wanted, envFiles } = common;
   const app = withoutPlaceholder(request.app);
   const isUnnamed = app === undefined && !hasBuiltIn();
@@ -118,7 +118,7 @@ export async function openApps(request: AppRequest, needsOne = false): Promise<A
   if (isUnnamed && wanted.length > 0) {
     throw new UsageError("--outbox needs an application; name the module that exports your outboxes, as ./outbox.ts");
   }
-  if (usesTables) return alone(await openTables(await openConfigured(request), receivers, fallback === "new tables"));
+  if (usesTables) return alone(await openTables(request));
 
   const name = app ?? (isUnnamed ? "the example shop" : "this relay's application");
   const module = isUnnamed ? await loadExampleShop(name) : await moduleOf(app, name);
@@ -151,12 +151,24 @@ async function moduleOf(app: string | undefined, name: string): Promise<AppModul
   return await loadModule(() => importApp(url), name);
 }
 
-async function openConfigured({ isOffline, beforeOpening }: AppRequest): Promise<OpenedStorage> {
+/** Opens the database in `DATABASE_URL`, if that is set. */
+async function openConfigured({ isOffline, beforeOpening }: AppRequest): Promise<OpenedStorage | undefined> {
+  const url = process.env.DATABASE_URL;
+  if (!url) return undefined;
   if (beforeOpening) {
     await configureLogging(logLevel());
     await beforeOpening();
   }
-  return await openStorage(process.env.DATABASE_URL, !isOffline);
+  return await openStorage(url, !isOffline);
+}
+
+/** With a default database, a forgotten variable would run a healthy relay, or a migration, on an empty one. */
+function noDatabase(alternative = ""): UsageError {
+  const path = fileNamingDatabase();
+  const remedy = path === undefined
+    ? "set it, for example to postgres://localhost/shop or file:shop.db"
+    : `pass --env-file ${path} to use the one in that file`;
+  return new UsageError(`Cannot choose a database: DATABASE_URL is not set; ${remedy}${alternative}`);
 }
 
 /** What `--env-file` set after the entry point had imported its application. A named module may be that same one. */
@@ -177,20 +189,22 @@ async function openFunction(
   isUnnamed: boolean,
   request: AppRequest,
 ): Promise<App> {
-  const { isOffline = false } = request;
-  const opened = await openConfigured(request);
+  const { isOffline = false, isMigration = false } = request;
+  const configured = await openConfigured(request);
+  const usesShopFile = configured === undefined && tables !== undefined && !isMigration;
+  // Without a database, the function is still called: it may not use its argument, or only be asked for declarations.
+  const opened = configured ?? await (usesShopFile ? openShopFile() : openStorage(":memory:"));
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
   // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
   if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {
     await checkSettings([outbox], isOffline);
-    return ownApp(outbox, name, opened.migratesItself);
+    return ownApp(outbox, name, configured?.migratesItself);
   }
-  if (isUnnamed) {
-    printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
-  } else if (opened.isDefault) {
-    // Without this notice, a variable missing in production would run a healthy relay on an empty database.
-    printNotice(`owed: DATABASE_URL is not set; using the libSQL file ${databaseLabel(opened.address)}`);
+  if (configured === undefined && !usesShopFile && (isMigration || !isOffline)) {
+    await outbox.close();
+    throw noDatabase();
   }
+  if (isUnnamed) printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
   // The storage is right, but the receivers' own clients may have been built from values that are now replaced.
   warnOfLateVariables([...lateVariables()].flatMap(([name, previous]) => previous ? name : []), opened.address);
   warnOfUnusedNamespace([outbox]);
@@ -254,20 +268,16 @@ function ownApp(outbox: Outbox, name: string, migratesItself = false): App {
       return labelOf(this.database, outbox);
     },
     migratesItself,
-    isNewDefaultFile: false,
     kind: "declared",
   };
 }
 
 /** Creates an outbox without declarations, for commands that only need the rows. */
-async function openTables(opened: OpenedStorage, receivers: readonly string[], mayBeNew: boolean): Promise<App> {
-  // A new, empty file would misleadingly report that nothing is owed.
-  if (opened.isDefault && opened.isNew && !mayBeNew) {
-    throw new UsageError(
-      `Cannot find an outbox: no application is named, DATABASE_URL is not set, and there is no file ` +
-        `${databaseLabel(opened.address)}; name the module that exports your outbox, as ./outbox.ts`,
-    );
-  }
+async function openTables(request: AppRequest): Promise<App> {
+  const { receivers = [], isMigration } = request;
+  const mayUseShopFile = (): boolean => !isMigration && hasShopFile() && fileNamingDatabase() === undefined;
+  const opened = await openConfigured(request) ?? (mayUseShopFile() ? await openShopFile() : undefined);
+  if (opened === undefined) throw noDatabase(", or name the module that exports your outbox, as ./outbox.ts");
   await configureLogging(logLevel());
   printNotice(`owed: no application named; on the tables of ${describeDatabase(opened)}`);
   const outbox = createOutbox({ storage: opened.storage, receivers: [...new Set(receivers)].map(placeholderReceiver) });
@@ -287,8 +297,7 @@ function appOf(outbox: Outbox, name: string, opened: OpenedStorage, kind: App["k
   const { address: database, migratesItself } = opened;
   const outboxName = nameOf(outbox);
   const label = labelOf(database, outbox);
-  const isNewDefaultFile = opened.isDefault && opened.isNew;
-  return { outbox, outboxName, name, database, label, migratesItself, isNewDefaultFile, kind };
+  return { outbox, outboxName, name, database, label, migratesItself, kind };
 }
 
 /** Outboxes may share a database, so a prompt also names the schema or prefix, and the outbox. */
@@ -298,8 +307,8 @@ function labelOf(database: string, outbox: Outbox): string {
   return databaseLabel(database) + details.map((detail) => ` (${detail})`).join("");
 }
 
-function describeDatabase({ address, isDefault }: OpenedStorage): string {
-  return isDefault ? `the libSQL file ${databaseLabel(address)}, as DATABASE_URL is not set` : address;
+function describeDatabase({ address }: OpenedStorage): string {
+  return process.env.DATABASE_URL ? address : `the libSQL file ${databaseLabel(address)}, as DATABASE_URL is not set`;
 }
 
 /**

@@ -28,8 +28,9 @@ export function readsEnvFiles(cwd: string): void {
       "migrate",
     ];
     await using command = startExecutable("env", { cwd, env, args });
-    assert.equal((await command.exited).code, 0, command.stderr.join("\n"));
+    const { code } = await command.exited;
     const written = globSync("*.db", { cwd }).filter((name) => statSync(join(cwd, name)).size > 0);
+    assert.equal(code, written.length > 0 ? 0 : 2, command.stderr.join("\n"));
     return { database: written.join(), stderr: command.stderr.join("\n") };
   }
 
@@ -41,10 +42,10 @@ export function readsEnvFiles(cwd: string): void {
   }
 
   for (const line of ELSEWHERE) {
-    it(`${line} warns that .env is not used`, async () => {
+    it(`${line} refuses, and names the .env that it has not loaded`, async () => {
       const { database, stderr } = await migrate(line, SHOP);
-      assert.equal(database, "owed.db");
-      assert.match(stderr, /\.env names another database.*--env-file \.env/);
+      assert.equal(database, "");
+      assert.match(stderr, /DATABASE_URL is not set; pass --env-file \.env /);
     });
   }
 
@@ -54,12 +55,6 @@ export function readsEnvFiles(cwd: string): void {
       assert.equal((await migrate(`${line} --env-file .env.live`, files)).database, "live.db");
     });
   }
-
-  it("keeps an existing default database, with a warning", async () => {
-    const { database, stderr } = await migrate(BUN_RUN, { ...SHOP, "owed.db": "" });
-    assert.equal(database, "owed.db");
-    assert.match(stderr, /\.env names another database/);
-  });
 
   it("keeps a configured database and its tables, and loads other variables", async () => {
     const files = { ".env": "DATABASE_URL=file:shop.db\nOWED_PREFIX=dev_\nMAIL_KEY=secret" };
@@ -79,6 +74,6 @@ export function readsEnvFiles(cwd: string): void {
   });
 
   it("loads nothing if bunfig.toml turns .env off", async () => {
-    assert.equal((await migrate(BUN_RUN, { ...SHOP, "bunfig.toml": "env = false" })).database, "owed.db");
+    assert.equal((await migrate(BUN_RUN, { ...SHOP, "bunfig.toml": "env = false" })).database, "");
   });
 }

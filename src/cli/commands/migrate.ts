@@ -6,7 +6,6 @@ import { onStop } from "../../relay/signals.ts";
 import { isDatabaseDown } from "../../storage/connection/startup.ts";
 import { DatabaseWait } from "../database_wait.ts";
 import { type Command, defineCommand, exampleFooter } from "../command.ts";
-import { DEFAULT_FILE } from "../env_files.ts";
 import { UsageError } from "../exit_codes.ts";
 import { type Report, reportOnEach } from "../each_outbox.ts";
 import { type App, type AppRequest, openApp } from "../open_app.ts";
@@ -59,9 +58,10 @@ async function execute(
   if (waitForDatabase && print) {
     throw new UsageError("--print connects to nothing, so it takes no --wait-for-database; leave it out");
   }
-  if (waitForDatabase) return await waitAndApply(app);
-  if (!print) return await reportOnEach({ app, fallback: "new tables" }, null, apply);
-  const { outbox } = await openApp({ app, fallback: "new tables", isOffline: true });
+  const request: AppRequest = { app, fallback: "tables", isMigration: true };
+  if (waitForDatabase) return await waitAndApply(request);
+  if (!print) return await reportOnEach(request, null, apply);
+  const { outbox } = await openApp({ ...request, isOffline: true });
   const { storage } = outbox;
   try {
     if (roles) {
@@ -83,29 +83,21 @@ async function execute(
   }
 }
 
-async function waitAndApply(app: string | undefined): Promise<number> {
+async function waitAndApply(request: AppRequest): Promise<number> {
   const stopping = new AbortController();
   // A stop is a failure here: after exit code 0, a deployment would go on without its migrations.
   using _signals = onStop(() => stopping.abort(new Error("Stopped before the migration had finished; run it again")));
   const wait = new DatabaseWait("migrate", stopping.signal);
-  const request: AppRequest = { app, fallback: "new tables", beforeOpening: () => wait.untilServerAnswers() };
+  const waiting: AppRequest = { ...request, beforeOpening: () => wait.untilServerAnswers() };
   // A migration that times out is not repeated: each attempt would hold up the application again.
-  return await reportOnEach(request, null, (one) => wait.retry(() => apply(one), isDatabaseDown));
+  return await reportOnEach(waiting, null, (one) => wait.retry(() => apply(one), isDatabaseDown));
 }
 
 async function apply(app: App): Promise<Report> {
   const { storage } = app.outbox;
   const applied = await storage.migrate();
   const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
-  return { text: () => done.length > 0 ? done : UP_TO_DATE, notice: newFileNotice(app) };
-}
-
-/** Otherwise the output ends like a success for a user who meant another database. */
-function newFileNotice({ isNewDefaultFile, kind }: App): string | undefined {
-  if (!isNewDefaultFile) return undefined;
-  const orModule = kind === "tables" ? ", or name the module that exports your outbox, as ./outbox.ts" : "";
-  return `owed: created ${DEFAULT_FILE}, and migrated no other database; if you meant another, set DATABASE_URL or ` +
-    `pass --env-file with a file that sets it${orModule}`;
+  return { text: () => done.length > 0 ? done : UP_TO_DATE };
 }
 
 const UP_TO_DATE = "Nothing to apply: the database has every migration.";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, writeFileSync } from "node:fs";
-import { dirname } from "node:path";
+import { writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { fire } from "../../../mod.ts";
 import { exitCodeMeanings } from "../../../src/cli/exit_codes.ts";
@@ -107,15 +106,6 @@ it("a relay serves the default lane, a named lane or all lanes", async () => {
   await send();
   const passed = await relay([app("lanes"), "--lane", "phone", "--passes", "1", "--json"], options);
   assert.equal(passed.stdout, counts({ succeeded: 1 }));
-});
-
-it("uses and migrates the embedded file when no database is configured", async () => {
-  await using file = temporaryFile();
-  const cwd = dirname(file.path);
-  const ended = await relay([app("function"), "--once"], { cwd, env: { DATABASE_URL: "" } });
-  assert.deepEqual([ended.stdout, ended.code], [counts({}), 0]);
-  assert.match(ended.stderr, /^owed: DATABASE_URL is not set; using the libSQL file .*owed\.db$/);
-  assert.ok(readdirSync(cwd).includes("owed.db"));
 });
 
 it("an outbox that is bound to its storage keeps it", async () => {

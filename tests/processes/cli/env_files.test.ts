@@ -133,7 +133,7 @@ describe("an application that fails to load beside environment files", () => {
     const source = 'export default () => { throw new Error("no key"); };';
     const files = { ".env": "DATABASE_URL=postgres://shop:secret@127.0.0.1/shop" };
     const warnings = await warningsFor(files, { source, env: { DATABASE_URL: "" } });
-    assert.match(warnings.join("\n"), /^.*pass --env-file \.env .*$/);
+    assert.match(warnings.join("\n"), /^.*pass --env-file \.env$/);
   });
 
   it("lists several files in one warning, with the overriding one last", async () => {

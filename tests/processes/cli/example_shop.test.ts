@@ -46,7 +46,9 @@ describe("the example shop on the default file", () => {
 
   it("refuses it once an application has used it", async () => {
     await using file = temporaryFile("owed.db");
-    assert.equal((await relay([app("function"), "--once"], optionsFor(file.path))).code, 0);
+    for (const command of ["migrate", "--once"]) {
+      assert.equal((await relay([command, app("function")], { env: { DATABASE_URL: file.url } })).code, 0);
+    }
     const { code, stderr } = await relay(["--once"], optionsFor(file.path));
     assert.match(stderr, /Cannot run the example shop on file:owed\.db/);
     assert.equal(code, 2);

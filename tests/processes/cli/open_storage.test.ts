@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { it } from "node:test";
 import { pathToFileURL } from "node:url";
@@ -26,21 +26,28 @@ it("a mistyped file URL exits with 4 and names the file; migrate creates it", as
   assert.deepEqual((await relay(["run", app("function"), "--once"], options)).code, 0);
 });
 
-it("migrate ends by saying that it created the default file and migrated no other database", async () => {
-  const lastLine = async (DATABASE_URL: string, ...args: string[]) => {
-    await using file = temporaryFile();
-    const options = { cwd: dirname(file.path), env: { DATABASE_URL } };
-    const { code, stdout, stderr } = await relay(["migrate", ...args], options);
-    assert.equal(code, 0, stderr);
-    assert.doesNotMatch(stdout, /no other database/);
-    assert.doesNotMatch((await relay(["migrate", ...args], options)).stderr, /created/);
-    return stderr.split("\n").at(-1)!;
-  };
-  const notice = /^owed: created owed\.db, and migrated no other database; .* set DATABASE_URL or pass --env-file /;
-  assert.match(await lastLine(""), new RegExp(`${notice.source}.*, or name the module`));
-  assert.match(await lastLine("", app("function")), new RegExp(`${notice.source}with a file that sets it$`));
-  assert.doesNotMatch(await lastLine("file:owed.db", app("function")), /created/);
-  assert.doesNotMatch(await lastLine("", app("bound")), /created/);
+it("refuses to choose a database if DATABASE_URL is not set, and creates no file", async () => {
+  await using file = temporaryFile();
+  const cwd = dirname(file.path);
+  const options = { cwd, env: { DATABASE_URL: "", NODE_ENV: "" } };
+  const commands = [["migrate"], ["migrate", "--print"], ["migrate", "--wait-for-database"], ["status"], ["dead"]];
+  const withModule = [...commands, ["run", "--once"], ["check"]].map((
+    [name, ...rest],
+  ) => [name!, app("function"), ...rest]);
+  for (const args of [...commands, ...withModule]) {
+    const { code, stdout, stderr } = await relay(args, options);
+    assert.deepEqual([code, stdout], [2, ""], args.join(" "));
+    assert.match(stderr, /^owed: Cannot choose a database: DATABASE_URL is not set; set it, for example to /);
+  }
+  assert.equal((await relay(["catalogue", app("function")], options)).code, 0);
+  assert.deepEqual(readdirSync(cwd), []);
+});
+
+it("never migrates the example shop's file in place of a database that was not named", async () => {
+  await using file = temporaryFile("owed.db");
+  writeFileSync(file.path, "");
+  const { code } = await relay(["migrate"], { cwd: dirname(file.path), env: { DATABASE_URL: "" } });
+  assert.deepEqual([code, statSync(file.path).size], [2, 0]);
 });
 
 it("only migrate creates a file, for every URL form", async () => {

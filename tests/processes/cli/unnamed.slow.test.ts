@@ -83,17 +83,17 @@ it("lets the example use its own file when no database is configured", async () 
   assert.equal(code, 3);
 });
 
-it("never reports from a file it has just created", async () => {
+it("reports from the example shop's file only after the shop has created it", async () => {
   await using file = temporaryFile();
   const cwd = dirname(file.path);
   const options = { cwd, env: { DATABASE_URL: "" } };
   const refused = await relay(["status"], options);
   assert.match(
     refused.stderr,
-    /^owed: Cannot find an outbox: .*owed\.db; name the module .*\.\/outbox\.ts$/,
+    /^owed: Cannot choose a database: .*, or name the module .*\.\/outbox\.ts$/,
   );
   assert.deepEqual([refused.code, existsSync(join(cwd, "owed.db"))], [2, false]);
-  assert.equal((await relay(["migrate"], options)).code, 0);
+  assert.equal((await relay(["--once"], options)).code, 0);
   assert.equal((await relay(["status"], options)).code, 0);
 });
 
