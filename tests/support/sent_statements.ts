@@ -8,6 +8,7 @@ import postgres3, { type TransactionSql } from "postgres";
 import postgres from "postgres4";
 import { type Backend, completeStorage } from "../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
+import { queueOf } from "../../src/storage/sqlite/connection/queued_client.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../src/storage/contract/storage.ts";
 
@@ -103,21 +104,29 @@ export async function libsqlTraffic(client: Client, call: StorageCall): Promise<
     if (typeof statement === "object") sent.push({ text: statement.sql, values: statement.args ?? [] });
     return statement;
   };
-  const storage = libsqlStorage(client);
+  // An earlier storage may have queued the client.
+  const driver = queueOf(client).unqueued as Client;
+  const storage = libsqlStorage({
+    protocol: driver.protocol,
+    closed: false,
+    batch: driver.batch,
+    executeMultiple: driver.executeMultiple,
+    reconnect: driver.reconnect,
+    close: driver.close,
+    execute: (statement: InStatement) => driver.execute(record(statement)),
+    async transaction(mode?: TransactionMode) {
+      const tx = await driver.transaction(mode);
+      const { execute, batch } = tx;
+      tx.execute = (statement) => execute.call(tx, record(statement));
+      tx.batch = (statements) => batch.call(tx, statements.map(record));
+      return tx;
+    },
+  });
   await storage.pendingMigrations();
-  const { execute, transaction } = client;
-  client.execute = (statement: InStatement) => Reflect.apply(execute, client, [record(statement)]);
-  client.transaction = async (mode?: TransactionMode) => {
-    const tx: Awaited<ReturnType<typeof transaction>> = await Reflect.apply(transaction, client, [mode]);
-    const { execute, batch } = tx;
-    tx.execute = (statement) => execute.call(tx, record(statement));
-    tx.batch = (statements) => batch.call(tx, statements.map(record));
-    return tx;
-  };
+  sent.length = 0;
   try {
     await call(backendOf(storage));
   } finally {
-    Object.assign(client, { execute, transaction });
     await storage.close();
   }
   return sent;

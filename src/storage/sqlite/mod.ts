@@ -5,10 +5,10 @@
  * @example An outbox in a file
  * ```ts
  * import { createClient } from "@libsql/client";
- * import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
+ * import { libsqlStorage } from "@owed/outbox/libsql";
  *
  * // Use this client for your own statements too.
- * const client = queuedClient(createClient({ url: "file:shop.db", timeout: 5000 }));
+ * const client = createClient({ url: "file:shop.db" });
  * const storage = libsqlStorage(client);
  * await storage.migrate();
  * await storage.close();
@@ -23,7 +23,7 @@ import { clientOf, type LibsqlClient, type LibsqlTransaction } from "./drivers/l
 import { LocalLibsql } from "./drivers/libsql_local.ts";
 import { RemoteLibsql } from "./drivers/libsql_remote.ts";
 import { Database } from "./connection/database.ts";
-import { unqueued } from "./connection/queued_client.ts";
+import { isQueued, queueOf } from "./connection/queued_client.ts";
 import { SqliteStorage } from "./storage.ts";
 
 export { queuedClient } from "./connection/queued_client.ts";
@@ -45,11 +45,12 @@ export interface LibsqlStorageOptions {
  * is switched to WAL mode on first use.
  *
  * SQLite allows one writer, so this process's writes go through one queue per file, and wait for other processes
- * without blocking the event loop. Wrap every client of a file in {@link queuedClient}, so that your application's
- * writes join the queue. Otherwise they can be lost, so the storage warns if its own client is not wrapped, even one
- * from a factory. Embedded replicas (`syncUrl`) are not supported.
+ * without blocking the event loop. The storage changes the methods of a file's client, so that your application's
+ * writes through that client join the queue. Wrap any other client of the file in {@link queuedClient}. Embedded
+ * replicas (`syncUrl`) are not supported.
  *
- * @throws {TypeError} when the prefix is invalid, or `source` is neither a client nor a function
+ * @throws {TypeError} when the prefix is invalid, or `source` is neither a client nor a function; on first use, for a
+ * file's client that is frozen or a proxy, unless it comes from `queuedClient`
  *
  * @example With a client of your own
  * ```ts
@@ -73,9 +74,8 @@ export function libsqlStorage<Tx extends LibsqlTransaction>(
   const make = () => clientOf<Tx>(isFactory ? source() : source);
   const given = isFactory ? undefined : make();
   const makeClient = (lock: string) => {
-    const supplied = given ?? make();
-    const client = unqueued(supplied);
-    if (client.protocol === "file") return new LocalLibsql<Tx>(client, { lock, isUnqueued: client === supplied });
+    const client = given ?? make();
+    if (client.protocol === "file") return localDriverOf(client, lock);
     return new RemoteLibsql<Tx>(client, isFactory ? { recreate: make } : {});
   };
   const database = new Database<Tx>(makeClient, { prefix, storage: "libSQL", address });
@@ -83,4 +83,17 @@ export function libsqlStorage<Tx extends LibsqlTransaction>(
   // factory or use the network. A failure is reported on first use.
   if (!isFactory && source.protocol === "file") database.locate().catch(() => {});
   return new SqliteStorage<Tx>("libSQL", database, isFactory);
+}
+
+/** A client in memory is left as it is: a write that overlaps a transaction fails at once there, and loses nothing. */
+function localDriverOf<Tx extends LibsqlTransaction>(client: LibsqlClient<Tx>, lock: string): LocalLibsql<Tx> {
+  const queue = queueOf(client);
+  const onFile = (path: string): void => {
+    if (queue.install() || isQueued(client)) return;
+    throw new TypeError(
+      `Cannot use the client of ${path}: it is frozen or a proxy, so its writes cannot be queued, and ` +
+        "@libsql/client could lose them; wrap it in queuedClient(), and use the result everywhere",
+    );
+  };
+  return new LocalLibsql(queue.unqueued as LibsqlClient<Tx>, { lock, onFile });
 }

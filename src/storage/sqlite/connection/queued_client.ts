@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { realTimers } from "../../../util/clock.ts";
 import { withTimeout } from "../../../util/timeout.ts";
 import type { DatabaseLocation } from "../drivers/client.ts";
@@ -13,13 +14,17 @@ import { type Leave, sharedByClient, sharedByFile, type WriteQueue } from "./wri
 /** Limits the wait in the queue. Otherwise a transaction that awaits a write queued behind it would never end. */
 const QUEUE_TIMEOUT_MS = 30_000;
 
-const UNQUEUED = Symbol("unqueued");
+/** Leads from a queued client, also through an application's proxy, to its `ClientQueue`. */
+const QUEUE = Symbol.for("owed.clientQueue");
+
+const queues = new WeakMap<object, ClientQueue>();
 
 /**
- * Wraps a `@libsql/client` client so that its writes wait for the write lock without blocking the event loop. Use the
- * result everywhere: for your own statements, for your ORM and for `libsqlStorage`.
+ * Wraps a `@libsql/client` client so that its writes wait for the write lock without blocking the event loop.
+ * `libsqlStorage` queues the file client that it is given, so you need this only for another client of that file, or to
+ * make a client in memory wait instead of fail.
  *
- * On an unwrapped file client, a write that overlaps an open transaction of the same process freezes the process,
+ * On an unqueued file client, a write that overlaps an open transaction of the same process freezes the process,
  * fails with `SQLITE_BUSY`, and can make the driver lose later writes. A client of a server is returned unchanged.
  *
  * Queries do not wait. A write rejects with `DatabaseUnreachable`, having written nothing, after 30 seconds in this
@@ -46,31 +51,43 @@ export function queuedClient<Client extends LibsqlClient>(client: Client): Clien
   if (typeof client === "function") {
     throw new TypeError("Cannot queue a function: pass the client itself, as in queuedClient(createClient(...))");
   }
-  if (clientOf(client).protocol !== "file" || unqueued(client) !== client) return client;
-  const queued = new QueuedClient(client);
+  if (clientOf(client).protocol !== "file" || isQueued(client)) return client;
+  return withMembers(client, queueOf(client).members);
+}
+
+/** Whether the client's writes wait in the write queue. */
+export function isQueued(client: LibsqlClient): boolean {
+  return Reflect.get(client, QUEUE) !== undefined;
+}
+
+/** Returns the one `ClientQueue` of a local client, whether or not the client is queued yet. */
+export function queueOf(client: LibsqlClient): ClientQueue {
+  const queue: ClientQueue = Reflect.get(client, QUEUE) ?? queues.get(client) ?? new ClientQueue(client);
+  queues.set(client, queue);
+  return queue;
+}
+
+type Members = Map<PropertyKey, unknown>;
+type Mode = Parameters<LibsqlClient["transaction"]>[0];
+
+/** A view of the client in which `members` take the place of its own. */
+function withMembers<Client extends object>(client: Client, members: Members): Client {
   return new Proxy(client, {
     get(target, property) {
-      if (property === UNQUEUED) return target;
-      const value: unknown = Reflect.get(target, property, target);
-      if (typeof value !== "function" || property === "constructor") return value;
-      if (property === "execute" || property === "batch" || property === "transaction") {
-        return queued[property].bind(queued);
-      }
-      if (property !== "executeMultiple" && property !== "migrate") return value.bind(target);
-      return (...args: unknown[]) => queued.standalone(() => Reflect.apply(value, target, args));
+      const value: unknown = members.get(property) ?? Reflect.get(target, property, target);
+      return typeof value === "function" && property !== "constructor" ? value.bind(target) : value;
     },
   });
 }
 
-/** The client behind `queuedClient`, or the argument itself. The storage enters the queue on its own. */
-export function unqueued<Client extends object>(client: Client): Client {
-  return (client as { [UNQUEUED]?: Client })[UNQUEUED] ?? client;
-}
-
-type Mode = Parameters<LibsqlClient["transaction"]>[0];
-
-/** The methods that `queuedClient` replaces. A write waits in the write queue, then retries until it has the lock. */
-class QueuedClient {
+/** Queues one client's writes. A write waits in the write queue, then retries until it has the lock. */
+export class ClientQueue {
+  /** The client with the driver's own methods. The storage uses this, because it enters the queue on its own. */
+  readonly unqueued: LibsqlClient;
+  /** What a queued client has in place of the driver's members. */
+  readonly members: Members = new Map<PropertyKey, unknown>([[QUEUE, this]]);
+  /** The members that `install` has replaced. */
+  readonly #originals: Members = new Map();
   readonly #client: LibsqlClient;
   readonly #driver: LocalLibsql<LibsqlTransaction>;
   #locating: Promise<DatabaseLocation> | undefined;
@@ -78,26 +95,47 @@ class QueuedClient {
 
   constructor(client: LibsqlClient) {
     this.#client = client;
-    this.#driver = new LocalLibsql(client);
+    this.unqueued = withMembers(client, this.#originals);
+    this.#driver = new LocalLibsql(this.unqueued);
+    for (const name of ["execute", "batch", "transaction"] as const) this.members.set(name, this[name].bind(this));
+    for (const name of ["executeMultiple", "migrate"]) {
+      if (Reflect.get(client, name) === undefined) continue;
+      this.members.set(name, (...args: unknown[]) => this.standalone(() => Reflect.get(this.unqueued, name)(...args)));
+    }
+  }
+
+  /**
+   * Replaces the methods of the client itself, so that an ORM which already holds it is queued too. Returns false if
+   * the client is frozen, or is a proxy, whose methods could call their own replacements.
+   */
+  install(): boolean {
+    const client = this.#client;
+    if (isQueued(client)) return true;
+    if (types.isProxy(client) || !Object.isExtensible(client)) return false;
+    for (const [name, value] of this.members) {
+      this.#originals.set(name, Reflect.get(client, name));
+      Object.defineProperty(client, name, { value, writable: true, configurable: true });
+    }
+    return true;
   }
 
   async execute(given: string | LibsqlStatement, args?: LibsqlStatement["args"]): Promise<unknown> {
     const statement = typeof given === "string" ? { sql: given, args: args ?? [] } : given;
     const kind = kindOf(statement);
-    if (kind === "read") return await this.#retry(() => this.#client.execute(statement));
-    if (kind === "standalone") return await this.standalone(() => this.#client.execute(statement));
+    if (kind === "read") return await this.#retry(() => this.unqueued.execute(statement));
+    if (kind === "standalone") return await this.standalone(() => this.unqueued.execute(statement));
     return (await this.#write(() => this.#driver.write([statement])))[0];
   }
 
   async batch(statements: LibsqlStatement[], mode?: Mode): Promise<unknown> {
     const isRead = mode !== "write" && statements.every((statement) => kindOf(statement) === "read");
-    if (isRead) return await this.#retry(() => this.#client.batch(statements, mode));
+    if (isRead) return await this.#retry(() => this.unqueued.batch(statements, mode));
     return await this.#write(() => this.#driver.write(statements));
   }
 
   /** A deferred transaction also locks at once: its first write could not wait without blocking. */
   transaction(mode?: Mode): Promise<LibsqlTransaction> {
-    if (mode === "read") return this.#retry(() => this.#client.transaction(mode));
+    if (mode === "read") return this.#retry(() => this.unqueued.transaction(mode));
     return this.#write(() => this.#driver.transaction());
   }
 
@@ -141,7 +179,7 @@ class QueuedClient {
     }));
     if (location.kind === "file") this.#address = location.path;
     const file = location.kind === "file" ? sharedByFile(location.path) : undefined;
-    const { queue } = file?.shared ?? sharedByClient(this.#client);
+    const { queue } = file?.shared ?? sharedByClient(this.unqueued);
     let leave: Leave | undefined;
     try {
       // Inside `joining`, this task already holds the queue.

@@ -5,7 +5,6 @@
  * - A prepared statement that gets SQLITE_BUSY stays unfinished on its pooled connection, where later writes resolve
  *   but never commit. Scripts always finish their statements, so the lock is only ever taken by a script.
  */
-import { logger } from "../../../util/log.ts";
 import { isError } from "../../../util/realm.ts";
 import { codeOf, messageOf } from "./errors.ts";
 import type {
@@ -19,7 +18,6 @@ import type {
 } from "./client.ts";
 import type { LibsqlClient, LibsqlResult, LibsqlStatement, LibsqlTransaction } from "./libsql.ts";
 import { borrowed, closeQuietly, copyOf, isTransaction, LibsqlOpenTransaction } from "./libsql_transaction.ts";
-import { THIS_PROCESS, warnOnce } from "../../../util/once.ts";
 
 /** Takes the write lock in any database and changes nothing, at the cost of rewriting the header page. */
 const SCHEMALESS_LOCK = "savepoint owed_lock; pragma user_version = 0; rollback to owed_lock; release owed_lock";
@@ -30,29 +28,27 @@ const UNFINISHED = /SQL statements in progress/;
 /** A busy timeout blocks the thread, so we turn the client's off while we take the lock, unless it is this short. */
 const SHORT_WAIT_MS = 20;
 
-const log = logger(["storage", "sqlite"]);
-
 /** Options of the local driver. */
 export interface LocalLibsqlOptions {
   /** A statement that takes the write lock and changes nothing. */
   readonly lock?: string;
-  /** Whether the client came without `queuedClient`, so that the application's writes may bypass the queue. */
-  readonly isUnqueued?: boolean;
+  /** Called when `locate` finds that the database is a file. */
+  readonly onFile?: (path: string) => void;
 }
 
 /** The driver for `file:` and `:memory:` clients. Call `locate` before writing. */
 export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<Tx> {
   readonly #client: LibsqlClient<Tx>;
   readonly #lock: string;
-  readonly #isUnqueued: boolean;
+  readonly #onFile: ((path: string) => void) | undefined;
   #busyTimeoutMs = 0;
   /** False once the client turns out to be wrapped by code that defers its calls. */
   #isSynchronous = true;
 
-  constructor(client: LibsqlClient<Tx>, { lock = SCHEMALESS_LOCK, isUnqueued = false }: LocalLibsqlOptions = {}) {
+  constructor(client: LibsqlClient<Tx>, { lock = SCHEMALESS_LOCK, onFile }: LocalLibsqlOptions = {}) {
     this.#client = client;
     this.#lock = lock;
-    this.#isUnqueued = isUnqueued;
+    this.#onFile = onFile;
   }
 
   get identity(): object {
@@ -65,17 +61,7 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
     const [busy] = await this.read({ sql: "pragma busy_timeout", args: [] });
     this.#busyTimeoutMs = Number(busy?.timeout ?? 0);
     if (typeof path !== "string" || path === "") return { kind: "memory" };
-    // Once per file, because several storages may share it.
-    if (this.#isUnqueued) {
-      warnOnce(THIS_PROCESS, "unqueued client", path, () => {
-        log.warn(
-          "the client of {path} is not queued: after SQLITE_BUSY, @libsql/client can lose your application's writes. " +
-            "Wrap every client of this file in queuedClient(), including your application's and your ORM's, and give " +
-            "each a timeout, such as 5000",
-          { path },
-        );
-      });
-    }
+    this.#onFile?.(path);
     return { kind: "file", path };
   }
 

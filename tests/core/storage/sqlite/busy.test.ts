@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Transaction, TransactionMode } from "@libsql/client";
+import { queueOf } from "../../../../src/storage/sqlite/connection/queued_client.ts";
 import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { DatabaseUnreachable } from "../../../../src/errors.ts";
 import { range } from "../../../suite/storage/samples.ts";
@@ -91,7 +92,7 @@ describe("libSQL: a busy database", () => {
     const storage = given.storage(client);
     await fire(storage);
     const holder = await given.client().transaction("write");
-    await assert.rejects(client.transaction("write"), { code: "SQLITE_BUSY" });
+    await assert.rejects(queueOf(client).unqueued.transaction("write"), { code: "SQLITE_BUSY" });
     await holder.commit();
     await fire(storage);
     const opened = await storage.transaction(() => Promise.resolve("committed"));
@@ -105,7 +106,7 @@ describe("libSQL: a busy database", () => {
     const storage = given.storage(client);
     await storage.health();
     const holder = await given.client().transaction("write");
-    await assert.rejects(client.transaction("write"), { code: "SQLITE_BUSY" });
+    await assert.rejects(queueOf(client).unqueued.transaction("write"), { code: "SQLITE_BUSY" });
     await holder.commit();
     let runs = 0;
     await storage.transaction(() => Promise.resolve(runs++));

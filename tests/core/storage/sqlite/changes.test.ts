@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { createOutbox, type Duration, event, fireAll, receiver, runRelay } from "../../../../mod.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import type { LibsqlClient, LibsqlTransaction } from "../../../../src/storage/sqlite/drivers/libsql.ts";
-import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { systemClock } from "../../../../src/util/clock.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
@@ -22,7 +22,7 @@ async function relayOn(
   const client = counted(given.client() as unknown as LibsqlClient, sent);
   const ran: number[] = [];
   const outbox = buildOutbox({
-    storage: libsqlStorage(client),
+    storage: libsqlStorage(queuedClient(client)),
     receivers: [receiver(Fired, "count", ({ n }) => void ran.push(n))],
     settings: { wake, poll },
   }, clock);

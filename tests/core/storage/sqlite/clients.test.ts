@@ -1,11 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createClient, type Transaction } from "@libsql/client";
+import { type Client, createClient, type Transaction } from "@libsql/client";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import type { Storage } from "../../../../src/storage/contract/storage.ts";
-import { recordLogs } from "../../../suite/outbox/logs.ts";
-import { claim, fire, GivenFile } from "./given.ts";
+import { claim, count, fire, GivenFile } from "./given.ts";
 import { takeTime } from "../../../support/wait_for.ts";
+
+/** A proxy that looks each method up when it is called, as instrumentation may. */
+function forwardingTo(client: Client): Client {
+  return new Proxy(client, {
+    get(target, name) {
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === "function" ? (...args: unknown[]) => Reflect.get(target, name).apply(target, args) : value;
+    },
+  });
+}
 
 describe("libSQL: clients", () => {
   it("the transaction's type is the driver's", async () => {
@@ -75,40 +84,60 @@ describe("libSQL: clients", () => {
     await assert.rejects(libsqlStorage((() => ({})) as never).health(), refusal);
   });
 
-  for (const source of ["client", "factory"]) {
-    it(`warns once of a file's ${source} without queuedClient, even with a timeout`, async () => {
+  const setups: Record<string, (connect: () => Client) => { own: Client; storage: Storage }> = {
+    "a plain client": (connect) => {
+      const own = connect();
+      return { own, storage: libsqlStorage(own) };
+    },
+    "a plain client that a factory returns": (connect) => {
+      const own = connect();
+      return { own, storage: libsqlStorage(() => own) };
+    },
+    "a plain client whose queued wrapper the storage has": (connect) => {
+      const own = connect();
+      return { own, storage: libsqlStorage(queuedClient(own)) };
+    },
+    "a second client that is queued": (connect) => ({ own: queuedClient(connect()), storage: libsqlStorage(connect) }),
+    "a proxy that is queued": (connect) => {
+      const own = queuedClient(forwardingTo(connect()));
+      return { own, storage: libsqlStorage(own) };
+    },
+  };
+  for (const [name, setUp] of Object.entries(setups)) {
+    it(`loses no write that overlaps a transaction, through ${name}`, async () => {
       await using given = new GivenFile();
-      const logs = await recordLogs();
-      const connect = () => given.client({ timeout: 5000 });
-      for (let n = 0; n < 2; n++) {
-        const storage = libsqlStorage(source === "client" ? connect() : connect);
-        await storage.migrate();
-        await storage.close();
-      }
-      assert.equal(logs.problems().length, 1);
-      assert.match(logs.problems()[0]!, /test\.db is not queued: .* every client of this file in queuedClient\(\)/);
+      const { own, storage } = setUp(() => given.client());
+      await own.execute("create table visits (n integer)");
+      const visit = () => own.execute("insert into visits values (1)");
+      const opened = Promise.withResolvers<void>();
+      await Promise.all([
+        opened.promise.then(visit),
+        storage.transaction(async () => {
+          opened.resolve();
+          await takeTime(20);
+        }),
+      ]);
+      await Promise.all([visit(), visit()]);
+      await storage.close();
+      assert.equal(await count(given.client(), "visits"), 3);
     });
   }
 
-  it("with every client queued, a factory causes no warning and the application loses no write", async () => {
+  it("refuses a file's client that it cannot queue", async () => {
     await using given = new GivenFile();
-    const logs = await recordLogs();
-    const connect = () => queuedClient(given.client({ timeout: 5000 }));
-    const [own, storage] = [connect(), libsqlStorage(connect)];
-    await own.execute("create table visits (n integer)");
-    const visit = () => own.execute("insert into visits values (1)");
-    const opened = Promise.withResolvers<void>();
-    await Promise.all([
-      opened.promise.then(visit),
-      storage.transaction(async () => {
-        opened.resolve();
-        await takeTime(20);
-      }),
-    ]);
-    await visit();
+    for (const client of [forwardingTo(given.client()), Object.preventExtensions(given.client())]) {
+      await assert.rejects(given.storage(client).migrate(), /test\.db: it is frozen or a proxy, .* queuedClient\(\)/);
+    }
+  });
+
+  it("in memory, a write on the client inside the storage's transaction fails with its cause", async () => {
+    const client = createClient({ url: ":memory:" });
+    const storage = libsqlStorage(client);
+    await assert.rejects(storage.transaction(() => client.execute("create table notes (note)")), {
+      code: "TRANSACTION_ACTIVE",
+    });
     await storage.close();
-    assert.equal((await given.client().execute("select n from visits")).rows.length, 2);
-    assert.deepEqual(logs.problems(), []);
+    client.close();
   });
 
   it("a file is in write-ahead mode from the first use", async () => {

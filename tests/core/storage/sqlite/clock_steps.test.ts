@@ -1,12 +1,13 @@
 import type { Client, InStatement } from "@libsql/client";
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 
 /** Simulates the clock stepping back two hours between a read and a write. `looked` is awaited once in between. */
 function lookingAhead(client: Client, looked: () => Promise<void>): Client {
   let next: (() => Promise<void>) | undefined = looked;
-  return new Proxy(client, {
+  const ahead = new Proxy(client, {
     get(target, key) {
       if (key !== "execute") {
         const value = Reflect.get(target, key, target);
@@ -24,6 +25,7 @@ function lookingAhead(client: Client, looked: () => Promise<void>): Client {
       };
     },
   });
+  return queuedClient(ahead);
 }
 
 describe("libSQL: a clock that steps back between a claim's read and write", () => {

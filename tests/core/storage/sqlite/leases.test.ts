@@ -196,6 +196,9 @@ describe("libSQL: a lease that lapsed during a lock", () => {
   /** Returns once a rival's claim of the row has waited two seconds for the lock. */
   async function claimBehindLock(given: GivenFile, clock: StoppedClock) {
     const client = given.client();
+    let onBegin = () => {};
+    const begin = client.transaction.bind(client);
+    client.transaction = (mode?: "write" | "read" | "deferred") => (onBegin(), begin(mode));
     const [holder, rival] = [given.storage(), given.storage(client)];
     await fire(rival);
     const [row] = await claim(holder, 1, 1);
@@ -203,11 +206,7 @@ describe("libSQL: a lease that lapsed during a lock", () => {
     await takeTime(10);
 
     const hasTried = Promise.withResolvers<void>();
-    const begin = client.transaction.bind(client);
-    client.transaction = (mode?: "write" | "read" | "deferred") => {
-      hasTried.resolve();
-      return begin(mode);
-    };
+    onBegin = hasTried.resolve;
     const claiming = claim(rival);
     await withinHangLimit(hasTried.promise);
     await pass(clock, 2_000);
