@@ -6,7 +6,7 @@
  */
 import { createClient } from "@libsql/client";
 import { createHealthApp } from "@owed/outbox/http";
-import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
+import { libsqlStorage } from "@owed/outbox/libsql";
 import { Hono } from "hono";
 import { bearerAuth } from "hono/bearer-auth";
 import process from "node:process";
@@ -15,7 +15,7 @@ import { createTables } from "../shop/schema.ts";
 
 const { DATABASE_URL: url = "file:owed.db", OWED_DELIVER_TOKEN: token } = process.env;
 if (!token) throw new Error("Cannot serve: OWED_DELIVER_TOKEN must be set to authenticate POST /outbox/deliver");
-const outbox = shop(libsqlStorage(queuedClient(createClient({ url, timeout: 5000 }))));
+const outbox = shop(libsqlStorage(createClient({ url, timeout: 5000 })));
 // So that the example runs on a new file. In production, migrate once before each release instead.
 await outbox.storage.migrate();
 await createTables(outbox);

@@ -17,7 +17,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createClient } from "@libsql/client";
 import { type Broker, deliverPending, outboxHealth, type OutgoingMessage, type Subscription } from "@owed/outbox";
-import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
+import { libsqlStorage } from "@owed/outbox/libsql";
 import { inProcessBroker } from "@owed/outbox/testing";
 import { check, step, summarize, title } from "../checks.ts";
 import { isReachable } from "./demo/reachable.ts";
@@ -92,7 +92,7 @@ function recordingBroker(broker: Broker, sent: OutgoingMessage[]): Broker {
 /** Places and ships orders, then publishes their events. */
 async function publishOrders(where: string, broker: Broker, folder: string): Promise<void> {
   step(`Over ${where}: the shop publishes events`, "shop.ts");
-  const client = queuedClient(createClient({ url: `file:${folder}/shop.db`, timeout: 5000 }));
+  const client = createClient({ url: `file:${folder}/shop.db`, timeout: 5000 });
   await using outbox = shopOutbox(libsqlStorage(client), broker);
   await outbox.storage.migrate();
   for (let order = 1; order <= ORDERS; order++) {

@@ -7,7 +7,7 @@
 import process from "node:process";
 import { createClient } from "@libsql/client";
 import { runConsumer, type Subscription } from "@owed/outbox";
-import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
+import { libsqlStorage } from "@owed/outbox/libsql";
 import { services } from "./services.ts";
 import { transports } from "./transports.ts";
 
@@ -15,7 +15,7 @@ const [name = "", kind = ""] = process.argv.slice(2);
 const { RUN: run = "demo", SERVICE_DB: url = ":memory:", DIE_AFTER: crashKey } = process.env;
 
 const transport = await transports[kind]!.open(run);
-const storage = libsqlStorage(queuedClient(createClient({ url, timeout: 5000 })));
+const storage = libsqlStorage(createClient({ url, timeout: 5000 }));
 const stop = new AbortController();
 for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => stop.abort());
 

@@ -5,7 +5,7 @@ import process from "node:process";
 import { fileURLToPath } from "node:url";
 import { type Client, createClient } from "@libsql/client";
 import { runConsumer, type Subscription } from "@owed/outbox";
-import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
+import { libsqlStorage } from "@owed/outbox/libsql";
 import { services } from "../services.ts";
 
 /** A billing worker crashes after committing the message with this key. */
@@ -26,7 +26,7 @@ async function databases(folder: string): Promise<Map<string, { url: string; cli
   const byService = new Map<string, { url: string; client: Client }>();
   for (const [name, { tables }] of Object.entries(services)) {
     const url = `file:${folder}/${name}.db`;
-    const client = queuedClient(createClient({ url, timeout: 5000 }));
+    const client = createClient({ url, timeout: 5000 });
     await libsqlStorage(client).migrate();
     await client.execute(tables);
     byService.set(name, { url, client });

@@ -30,8 +30,8 @@ export async function openStorage(
     return postgresStorage((options) => postgres(url, options), { schema });
   }
   const { createClient } = await import("@libsql/client");
-  const { libsqlStorage, queuedClient } = await import("@owed/outbox/libsql");
-  return libsqlStorage(() => queuedClient(createClient({ url, timeout: 5000 })));
+  const { libsqlStorage } = await import("@owed/outbox/libsql");
+  return libsqlStorage(() => createClient({ url, timeout: 5000 }));
 }
 
 /** Creates a database for one run of the demo. */

@@ -61,7 +61,7 @@ else Deno.serve(address, app.fetch);`,
 const sqliteBlocks = blocks("SQLite and MySQL");
 export const sqliteShop: Files = {
   ...shop,
-  ...sqliteBlocks,
+  "src/db/index.ts": databaseModule("libsql"),
   "drizzle.config.ts": applyDiff(drizzleConfig("sqlite"), sqliteBlocks["drizzle.config.ts"]!),
   "src/outbox.ts": withStorageFor("libsql", shop["src/outbox.ts"]!),
   "src/db/schema.ts": `

@@ -11,7 +11,9 @@ function forwardingTo(client: Client): Client {
   return new Proxy(client, {
     get(target, name) {
       const value: unknown = Reflect.get(target, name);
-      return typeof value === "function" ? (...args: unknown[]) => Reflect.get(target, name).apply(target, args) : value;
+      return typeof value === "function"
+        ? (...args: unknown[]) => Reflect.get(target, name).apply(target, args)
+        : value;
     },
   });
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import { createOutbox, event, fire, joinTransaction, MigrationsMissing, receiver } from "../../../../mod.ts";
-import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
+import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { startHrana } from "../../../support/hrana_server.ts";
 import { tursoClient } from "../../../support/turso_client.ts";
@@ -20,7 +20,7 @@ async function given(kind: typeof CLIENTS[number], { migrates = true } = {}) {
   const file = stack.use(temporaryFile());
   const url = kind === "a file" ? file.url : stack.use(await startHrana(file.path)).url;
   const opened = kind === "Turso's client" ? tursoClient({ url }) : createClient({ url });
-  const client = stack.adopt(kind === "a file" ? queuedClient(opened) : opened, (client) => client.close());
+  const client = stack.adopt(opened, (client) => client.close());
   const storage = libsqlStorage(client);
   const outbox = stack.use(createOutbox({ storage, receivers: [receiver(Placed, "mail", () => {})] }));
   if (migrates) await storage.migrate();
