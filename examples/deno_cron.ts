@@ -5,11 +5,11 @@
  * 1. Copy this file and deno_cron_outbox.ts to your project's root. They need the npm packages postgres and hono.
  * 2. Attach a Postgres database to the app. Deploy sets DATABASE_URL, to a separate database for each branch.
  * 3. Set the app's pre-deploy command to `deno run -A deno_cron.ts migrate`, which also creates the `orders` table.
- * 4. Set MAIL_URL to post receipts there. Without it, they are printed.
+ * 4. Set MAIL_URL to an address that accepts the receipts.
  * 5. To scrape /metrics, set METRICS_TOKEN and send it as a bearer token.
  *
- * To run it locally, set DATABASE_URL, migrate, and run `deno run -A --unstable-cron deno_cron.ts`. Then place an order
- * with `curl -d '{"item":"tea"}' localhost:8000/orders`.
+ * To run it locally, set DATABASE_URL and MAIL_URL, migrate, and run `deno run -A --unstable-cron deno_cron.ts`. Then
+ * place an order with `curl -d '{"item":"tea"}' localhost:8000/orders`.
  */
 /// <reference lib="deno.unstable" />
 import { deliverPending, fire, pruneEvents } from "@owed/outbox";

@@ -9,8 +9,8 @@ export const OrderPlaced = event<{ item: string }>("orders.placed");
 // Without `eager`, the receipt would wait for the next cron.
 const receipt = receiver(OrderPlaced, "receipt", async ({ item }, { eventId, signal }) => {
   const url = process.env.MAIL_URL;
+  if (!url) throw new Error("Set MAIL_URL to the address of the mail service");
   const body = `Receipt for ${item}`;
-  if (!url) return console.log(body);
   const response = await fetch(url, { method: "POST", headers: { "idempotency-key": eventId }, body, signal });
   if (!response.ok) throw new Error(`The mail service answered ${response.status}`);
 }, { eager: true });
@@ -22,7 +22,6 @@ export const outbox = createOutbox({
     afterCommit: "background",
     // Deploy can kill an idle instance ten seconds after its last response.
     timeout: { seconds: 8 },
-    maxAttempts: 20,
     // No relay listens, so a notification would be a wasted statement.
     wake: "poll",
   },

@@ -10,8 +10,6 @@ export const outbox = createOutbox({
   storage: postgresStorage(process.env.DATABASE_URL, { driver: postgres }),
   receivers: [awardPoints, sendReceipt],
   settings: {
-    // Retries for hours. The default five attempts are spent within 30 seconds.
-    maxAttempts: 20,
     // Ends a loop of receivers that fire each other's events, which could otherwise freeze the server.
     stopCycles: true,
   },

@@ -8,9 +8,8 @@ import { drainOutbox, testOutbox } from "@owed/outbox/testing";
 import { OrderPlaced } from "./events.ts";
 import { sendReceipt } from "./receipts.ts";
 
-process.env.MAIL_URL = "https://mail.example/send";
-
-async function placeAndDeliver() {
+async function placeAndDeliver(mailUrl = "https://mail.example/send") {
+  process.env.MAIL_URL = mailUrl;
   await using outbox = testOutbox({
     client: createClient({ url: ":memory:" }),
     receivers: [sendReceipt],
@@ -36,4 +35,8 @@ test("a rejected receipt is dead at once", async (t) => {
   t.mock.method(globalThis, "fetch", () => Promise.resolve(new Response(null, { status: 401 })));
 
   assert.deepEqual(await placeAndDeliver(), { dead: 1 });
+});
+
+test("no receipt counts as sent without MAIL_URL", async () => {
+  assert.deepEqual(await placeAndDeliver(""), { failed: 19, dead: 1 });
 });

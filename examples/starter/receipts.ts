@@ -4,7 +4,8 @@ import { OrderPlaced } from "./events.ts";
 
 export const sendReceipt = receiver(OrderPlaced, "email.receipt", async ({ id, email }, ctx) => {
   const url = process.env.MAIL_URL;
-  if (!url) return console.log(`receipt for order ${id}`);
+  // Returning would record the receipt as sent.
+  if (!url) throw new Error("Set MAIL_URL to the address of the mail service");
 
   // A call to another service can happen more than once, so every attempt sends the same key.
   const response = await fetch(url, {
@@ -16,13 +17,8 @@ export const sendReceipt = receiver(OrderPlaced, "email.receipt", async ({ id, e
   await response.body?.cancel();
   if (response.ok) return;
 
-  // An ordinary error is retried. A PermanentFailure makes the delivery dead until someone requeues it.
+  // An ordinary error is retried for hours. A PermanentFailure makes the delivery dead until someone requeues it.
   const message = `The mail service answered ${response.status}`;
   const isTemporary = response.status >= 500 || response.status === 408 || response.status === 429;
   throw isTemporary ? new Error(message) : new PermanentFailure(message);
-}, {
-  timeout: { seconds: 20 },
-  // While the mail service is down, receipts wait for up to two days without using their attempts.
-  circuitBreaker: true,
-  giveUpAfter: { days: 2 },
 });

@@ -132,18 +132,22 @@ async function startMailService() {
 
 async function deliversAndRepairs(project: Terminal, runtime: Runtime): Promise<void> {
   await using database = await freshDatabase();
-  const port = await freePort();
-  const terminal = project.with({ DATABASE_URL: database.url, PORT: port, METRICS_PORT: 0 });
-  const commands = (heading: string) => commandsOf(heading, runtime).map((line) => line.replace(":3000", `:${port}`));
-  const [_export, migrate, serve, startRelay, order, readPoints] = commands("Run");
+  const [port, mailPort] = [await freePort(), await freePort()];
+  const commands = (heading: string) =>
+    commandsOf(heading, runtime).map((line) => line.replace(":3000", `:${port}`).replace(":8025", `:${mailPort}`));
+  const [variables, migrate, serve, startMail, startRelay, order, readPoints] = commands("Run");
   const [startFailingRelay, ...documentedRepair] = commands("Repair a failure");
+  const [, MAIL_URL] = /MAIL_URL=(\S+)/.exec(variables!)!;
+  const terminal = project
+    .with({ DATABASE_URL: database.url, MAIL_URL: MAIL_URL!, PORT: port, MAIL_PORT: mailPort, METRICS_PORT: 0 });
 
   await terminal.run(migrate!);
   await using server = terminal.start(serve!);
+  await using mail = terminal.start(startMail!);
   await using relay = terminal.start(startRelay!);
-  await server.line("Listening");
+  await Promise.all([server.line("Listening"), mail.line(MAIL_URL!)]);
   await terminal.run(order!);
-  await relay.line("receipt for order 1");
+  await mail.line("Your receipt for order 1");
   await waitForPoints(port, 42);
   assert.equal(await terminal.run(readPoints!), '{"points":42}');
   await relay.stop();
@@ -161,8 +165,8 @@ async function deliversAndRepairs(project: Terminal, runtime: Runtime): Promise<
   assert.match(await terminal.run(show), /The mail service answered 404/);
   assert.match(await terminal.run(listDead), /email\.receipt/);
   await terminal.run(requeue);
-  await repaired.line("receipt for order 2");
-  await Promise.all([repaired.stop(), server.stop()]);
+  await mail.line("Your receipt for order 2");
+  await Promise.all([repaired.stop(), server.stop(), mail.stop()]);
 }
 
 async function runsTwoRelays(project: Terminal): Promise<void> {
@@ -312,8 +316,9 @@ async function runsDockerfile(project: Terminal, runtime: Runtime): Promise<void
 
   await using database = await freshDatabase();
   const [port, probes] = [await freePort(), await freePort()];
+  await using mail = await startMailService();
   const container = new Terminal(image.cwd)
-    .with({ ...image.env, DATABASE_URL: database.url, PORT: port, METRICS_PORT: 0, OWED_PORT: probes });
+    .with({ ...image.env, DATABASE_URL: database.url, MAIL_URL: mail.url, PORT: port, METRICS_PORT: 0, OWED_PORT: probes });
   const [migrate, serve, startRelay] = commands.slice(build + 1)
     .map((command) => image.command(command.split(" shop")[1]!.match(/\S+/g) ?? []).join(" "));
   await container.run(migrate!);
@@ -321,7 +326,7 @@ async function runsDockerfile(project: Terminal, runtime: Runtime): Promise<void
   await using relay = container.start(startRelay!);
   await Promise.all([server.line(`http://0.0.0.0:${port}`), relay.line(`http://0.0.0.0:${probes}`)]);
   await placeOrder(port);
-  await relay.line("receipt for order 1");
+  await waitFor(() => mail.keys.size === 1, { what: "the receipt" });
   await waitForPoints(port, 42);
   await Promise.all([relay.stop(), server.stop()]);
 }
@@ -347,7 +352,7 @@ describe("the starter", { concurrency: 2 }, () => {
 
         it("passes its tests without a database server", async () => {
           const output = await project.run(`unset DATABASE_URL\n${test} ${PATIENCE[runtime]} 2>&1`);
-          assert.match(output, /\b5 pass/);
+          assert.match(output, /\b6 pass/);
           assert.doesNotMatch(output, /owed (error|warn)/);
         });
 

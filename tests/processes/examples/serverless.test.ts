@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { it } from "node:test";
 import process from "node:process";
 import { promisify } from "node:util";
 import { createClient } from "@libsql/client";
-import { createOutbox, event, fire, type Outbox, receiver } from "@owed/outbox";
+import { createOutbox, event, fire, type Outbox, receiver, retryNow } from "@owed/outbox";
 import type { HealthApp } from "@owed/outbox/http";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { postgresStorage } from "@owed/outbox/postgres";
@@ -61,9 +64,15 @@ it("the Deno Deploy example migrates, registers its crons before the server, del
   await run("../../../examples/deno_cron.ts", "migrate");
   const responses = async () => JSON.parse((await run("cron_host.ts")).stdout.trim().split("\n").at(-1)!);
   assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 401 });
-  assert.deepEqual(await statuses(outbox, eventId), ["receipt succeeded"]);
+  assert.deepEqual(await statuses(outbox, eventId), ["receipt failed"], "MAIL_URL is not set");
+
+  await using mail = createServer((_request, response) => response.end()).listen(0, "127.0.0.1");
+  await once(mail, "listening");
+  env.MAIL_URL = `http://127.0.0.1:${(mail.address() as AddressInfo).port}`;
   env.METRICS_TOKEN = "scraper";
+  await retryNow(outbox, { receivers: ["receipt"] });
   assert.deepEqual(await responses(), { livez: 200, metrics: 401, metricsWithToken: 200 });
+  assert.deepEqual(await statuses(outbox, eventId), ["receipt succeeded"]);
 });
 
 it("the script for a scheduler calls the server until nothing is due, and the metrics need their own token", async () => {
