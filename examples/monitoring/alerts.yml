@@ -110,6 +110,15 @@ groups:
 
   - name: owed-consumers
     rules:
+      # A failing message is retried for hours before it is dead.
+      - alert: OwedMessagesParked
+        expr: max by (job, outbox, consumer) (owed_messages_parked) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Consumer {{ $labels.consumer }} of {{ or $labels.outbox $labels.job }} keeps retrying messages
+          description: See its log, and fix the cause. If it postpones messages on purpose, exclude it from this rule.
+
       - alert: OwedMessagesDead
         expr: max by (job, outbox, consumer) (owed_messages_dead) > 0
         labels: { severity: warning }

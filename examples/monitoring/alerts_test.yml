@@ -127,6 +127,17 @@ tests:
               summary: Receiver mail of shop is behind
               description: A delivery has been owed for 6m 0s. Run "owed check" to see why.
 
+  - name: parked messages alert only if they stay
+    interval: 1m
+    input_series:
+      - { series: 'owed_messages_parked{consumer="recovered"}', values: 1x10 0x10 }
+      - { series: 'owed_messages_parked{consumer="failing"}', values: 1x20 }
+    promql_expr_test:
+      - expr: count by (consumer) (ALERTS{alertname="OwedMessagesParked", alertstate="firing"})
+        eval_time: 16m
+        exp_samples:
+          - { labels: '{consumer="failing"}', value: 1 }
+
   - name: failures alert at once, with their outbox
     interval: 1m
     input_series:
