@@ -24,6 +24,4 @@ const awardPoints = receiver(OrderPlaced, "loyalty.award", async ({ email, cents
 export const outbox = createOutbox({
   storage: withOrm(postgresStorage(db.$client), drizzleAdapter(db)),
   receivers: [awardPoints],
-  // Retries for hours. The default of 5 attempts is spent within a minute.
-  settings: { maxAttempts: 20 },
 });

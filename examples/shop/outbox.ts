@@ -28,8 +28,7 @@ export function outbox(storage: Storage, options: ShopOptions = {}): Outbox {
   return createOutbox({
     app: "shop",
     storage,
-    // Retries for hours. The default of 5 attempts is spent within a minute.
-    settings: { maxAttempts: 20, ...settings },
+    settings,
     receivers: [
       checkLimit,
       reserveStock,

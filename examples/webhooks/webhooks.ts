@@ -45,8 +45,6 @@ export function webhooks(db: Client, options: CustomerWebhookBrokerOptions = {})
     ...options,
   });
   return publish(broker, InvoicePaid, {
-    // Retries a rejected webhook for hours.
-    maxAttempts: 20,
     async targets({ customer }, ctx: DeliveryContext<Transaction>) {
       const { client: tx } = await ctx.transaction();
       const sql = "select id from endpoints where customer = ? and enabled";
