@@ -2,10 +2,12 @@
 // callers store the decision.
 
 import { errorDetail } from "../retry/error_detail.ts";
-import { errorText, storable } from "../retry/error_text.ts";
+import { storable } from "../retry/error_text.ts";
 import { type Masked, maskOf, privateValuesOf, withMask } from "../retry/private_values.ts";
 import { OTHER_RELEASE_HINT, VERSION_SKEW_RETRY_MS } from "../retry/version_skew.ts";
 import { isThrown, PermanentFailure } from "../retry/control_errors.ts";
+import type { Outcome } from "../retry/outcome.ts";
+import { rejectedForMs } from "../retry/rejected_payload.ts";
 import { decideWithReruns } from "../retry/reruns.ts";
 import { excuseStaleStatement } from "../retry/stale_statements.ts";
 import type { InboxSettlement } from "../storage/contract/inbox.ts";
@@ -13,6 +15,8 @@ import type { BoundConsumer } from "./consumer.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
 import { NO_HANDLER } from "../storage/contract/waits.ts";
+import type { Clock } from "../util/clock.ts";
+import type { Instant } from "../util/instant.ts";
 import { logger } from "../util/log.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 
@@ -49,7 +53,7 @@ function withHistoryEntry(
 
 function applyRetryPolicy(
   { consumer, envelope, attempt, maxAttempts, ageMs }: InboxAttempt,
-  outcome: { readonly kind: "failed" | "staleStatement"; readonly error: unknown },
+  outcome: Extract<Outcome, { readonly kind: "failed" | "staleStatement" | "undecodable" }>,
 ): FailureSettlement {
   const { clock, policy: { backoff, giveUpAfterMs } } = consumer;
   const settlement = decideWithReruns(consumer, envelope.messageId, outcome, {
@@ -63,7 +67,7 @@ function applyRetryPolicy(
     maxAttempts,
     lapses: 0,
     backoff,
-    owedSince: (clock.now() ?? BigInt(Date.now()) * 1000n) - BigInt(Math.round(ageMs * 1000)),
+    owedSince: nowOf(clock) - BigInt(Math.round(ageMs * 1000)),
     owedForMs: ageMs,
     orphanAfterMs: consumer.settings.orphanAfterMs,
     giveUpAfterMs,
@@ -82,6 +86,9 @@ function applyRetryPolicy(
       // `rank` or `current` threw `NoLongerNeeded`. Only a handler may decline a message, so this is a failure.
       return { kind: "dead", counted: true, reason: "permanent", error: settlement.error };
     case "dead": {
+      if (outcome.kind === "undecodable") {
+        return { kind: "dead", counted: true, reason: "mismatched", error: settlement.error };
+      }
       // An uncounted deferral dies because giveUpAfter has passed, not because attempts ran out.
       const spent = settlement.counted ? "exhausted" : "givenUp";
       const reason = isThrown(outcome.error, PermanentFailure) ? "permanent" : spent;
@@ -90,6 +97,10 @@ function applyRetryPolicy(
     default:
       throw new Error(`Cannot settle a failed message: unexpected settlement ${settlement?.kind}`);
   }
+}
+
+function nowOf(clock: Clock): Instant {
+  return clock.now() ?? BigInt(Date.now()) * 1000n;
 }
 
 function describeConsumer({ name }: BoundConsumer): string {
@@ -101,10 +112,18 @@ export function unreadable({ reason, error }: Pick<Unreadable, "reason" | "error
   return { kind: "dead", counted: false, reason, error };
 }
 
-/** A payload that does not match the handler's declaration is dead immediately, since a retry would fail too. */
-export function mismatched(attempt: InboxAttempt, error: unknown): FailureSettlement {
-  const text = errorText(error, describeConsumer(attempt.consumer));
-  return withHistoryEntry(attempt, { kind: "dead", counted: true, reason: "mismatched", error: text }, error);
+/** A payload that the handler's declaration refuses waits for another release, like a delivery's, and is then dead. */
+export async function mismatched(attempt: InboxAttempt, error: unknown): Promise<FailureSettlement> {
+  const { consumer: { name, storage, clock }, parked, ageMs } = attempt;
+  const waitedMs = parked && await rejectedForMs(
+    async () => {
+      const histories = await storage.operations.messageHistory(parked.messageId);
+      return histories.find(({ consumer }) => consumer === name)?.failures;
+    },
+    Number(nowOf(clock) / 1000n),
+    ageMs,
+  );
+  return withHistoryEntry(attempt, applyRetryPolicy(attempt, { kind: "undecodable", error, waitedMs }), error);
 }
 
 /**

@@ -14,15 +14,14 @@ import { LockConflict } from "../storage/contract/inbox.ts";
 import { blameOf } from "../storage/connection/errors.ts";
 import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { Blame } from "../util/failure_policy.ts";
-import { logger } from "../util/log.ts";
-import { warnOnce } from "../util/once.ts";
 import { isPromise } from "../util/realm.ts";
-import { HandlerTimeout, Interrupted, runWithTimeout } from "./timeout.ts";
+import { Interrupted, runWithTimeout } from "./timeout.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { HandlerContext } from "./context.ts";
 import type { MessageHandler } from "./handler.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
-import { payloadFor } from "../declaration/readings.ts";
+import { payloadFor } from "../messaging/message_data.ts";
+import { PayloadUndecodable } from "../declaration/codec.ts";
 import { columnsOf } from "./stored_message.ts";
 import {
   awaitOtherRelease,
@@ -32,8 +31,6 @@ import {
 } from "./decide_inbox_settlement.ts";
 import { serverTimeoutOf } from "../storage/connection/driver_errors.ts";
 import { openingError } from "../storage/connection/own_requests.ts";
-
-const log = logger(["consuming"]);
 
 /** An attempt with its handler and decoded payload. */
 export interface PreparedMessage extends InboxAttempt {
@@ -209,27 +206,17 @@ export async function prepare(attempt: InboxAttempt): Promise<PrepareResult> {
     return { decision: awaitOtherRelease(attempt, `version ${version} of topic "${topic}"`), details: UNKNOWN };
   }
   try {
-    const onRounded = (): void => warnOfRounding(consumer, topic);
-    const decoded = payloadFor(handler.event, envelope, consumer.policy.exactDecimals, onRounded);
+    const decoded = payloadFor(handler.event, envelope, version, consumer.policy.exactDecimals);
     if (!isPromise(decoded)) return { work: { ...attempt, handler, payload: decoded } };
     // An async schema can hang. Its rejection after the timeout must not go unhandled.
     decoded.catch(() => {});
     return { work: { ...attempt, handler, payload: await runWithTimeout(consumer, { stop }, () => decoded) } };
   } catch (error) {
     if (isInterruption(error)) throw error;
-    const decision = error instanceof HandlerTimeout
-      ? decideInboxSettlement(attempt, error)
-      : mismatched(attempt, error);
+    // A schema or an upgrade that throws has not judged the payload.
+    const decision = isThrown(error, PayloadUndecodable)
+      ? await mismatched(attempt, error)
+      : decideInboxSettlement(attempt, error);
     return { decision, details: { error } };
   }
-}
-
-function warnOfRounding(consumer: BoundConsumer, topic: string): void {
-  warnOnce(consumer, "rounded decimal", topic, () => {
-    log.warn(
-      "consumer {consumer} rounded a long decimal in a message of topic {topic}; to keep every digit, set " +
-        "exactDecimals: true and read the field as text. This is logged once per topic",
-      { consumer: consumer.name, topic },
-    );
-  });
 }

@@ -138,8 +138,8 @@ export interface ConsumerOptions<Client = unknown> {
   /** Reads envelopes other than owed's, CloudEvents and Standard Webhooks. */
   readonly decode?: MessageDecoder;
   /**
-   * Never rounds a decimal: one with more digits than a number holds, such as `33.3333333333333333`, arrives as text.
-   * Default false: it is a number, unless the event's schema accepts the text. Large integers are never rounded.
+   * Says that the handlers expect a decimal with more digits than a number holds, such as `33.3333333333333333`, as
+   * text. Default false: a message with one is refused unless the event's schema accepts the text. None is rounded.
    */
   readonly exactDecimals?: boolean;
   /**

@@ -5,6 +5,8 @@ import { completesWithin } from "../util/timeout.ts";
 import { logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
+import { PayloadUndecodable, PayloadUpgradeFailed } from "../declaration/codec.ts";
+import { isThrown } from "../retry/control_errors.ts";
 import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import { harmlessInJson, owedCommand } from "../util/command_line.ts";
 
@@ -61,15 +63,21 @@ export function reportUnprocessed(
   const what = failure === undefined
     ? `did not handle message {message} of {topic}${because === undefined ? "" : " ({because})"}`
     : "failed to handle message {message} of {topic} on attempt {attempt} ({error})";
-  const isUndecodable = settlement.kind === "dead" && settlement.reason === "mismatched";
-  const cause = isUndecodable ? `: ${describeDecodeFailure(details.error)}` : "";
+  const isUndecodable = isThrown(details.error, PayloadUndecodable);
+  const cause = isUndecodable || isThrown(details.error, PayloadUpgradeFailed)
+    ? `: ${describeDecodeFailure(details.error)}`
+    : "";
   const when = waitMs === undefined ? "later" : "in {duration}";
   const next = outcome === "dead"
     ? IS_DEAD
     : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
   logFailure(log, consumer, {
-    // `awaitOtherRelease` logs one warning for all of its messages.
-    level: outcome === "dead" ? "error" : awaitsOtherRelease(settlement) ? "debug" : "warn",
+    // `awaitOtherRelease` logs one warning for all of its messages, and a refused payload is logged the first time.
+    level: outcome === "dead"
+      ? "error"
+      : awaitsOtherRelease(settlement) || isUndecodable && !failure
+      ? "debug"
+      : "warn",
     template: `consumer {consumer} ${what}${cause}; the message ${next}`,
     properties: {
       consumer: consumer.name,

@@ -4,10 +4,9 @@ import type { Json } from "./json.ts";
 import type { SchemaIssue, SchemaResult } from "./schema.ts";
 import { describeExtraFields, extraFieldsOf } from "./extra_fields.ts";
 import { pathOfIssue } from "./payload_paths.ts";
-import { warnIfUnconverted } from "./unconverted_version.ts";
 import { validate } from "./validate.ts";
 
-/** A stored payload cannot be decoded. Retrying cannot help, so the delivery is dead immediately. */
+/** This release's declaration refuses a payload. Only another release can accept it, so the delivery waits for one. */
 export class PayloadUndecodable extends Error {
   override readonly name = "PayloadUndecodable";
   /** Where in the payload; empty for the payload itself. */
@@ -34,7 +33,7 @@ export class PayloadUndecodable extends Error {
   }
 }
 
-/** The declaration's `upgrade` threw, or returned undefined, a function or a promise. */
+/** The declaration's `upgrade` threw, or returned undefined, a function or a promise. An ordinary failure. */
 export class PayloadUpgradeFailed extends Error {
   override readonly name = "PayloadUpgradeFailed";
 }
@@ -51,7 +50,7 @@ export function decodeJson(
   payload: Json,
   version: number,
 ): unknown | Promise<unknown> {
-  warnIfUnconverted(definition, version);
+  requireConversion(definition, version);
   const raw = applyUpgrade(definition, payload, version);
   if (definition.schema === undefined) {
     // An upgrade may have added non-JSON values, even if it returned the same object.
@@ -61,6 +60,17 @@ export function decodeJson(
   // Promise.resolve gives callers a promise of this realm.
   if (isPromise(result)) return Promise.resolve(result).then((settled) => valueOf(definition, raw, settled));
   return valueOf(definition, raw, result);
+}
+
+/**
+ * Refuses an older payload that nothing converts or validates, because a renamed field would be `undefined`.
+ *
+ * @throws {PayloadUndecodable} asking for an `upgrade`
+ */
+export function requireConversion({ name, version, schema, upgrade }: AnyEventDefinition, firedVersion: number): void {
+  if (firedVersion >= version || schema !== undefined || upgrade !== undefined) return;
+  const reason = `has version ${firedVersion}, and version ${version} is declared without an upgrade`;
+  throw new PayloadUndecodable(name, "", `${reason}; add one, which can return the payload as it is if it still fits`);
 }
 
 /** Converts a payload of an older version with the declaration's `upgrade`. */

@@ -1,4 +1,4 @@
-/** Addresses the parts of a payload, so that its readings can be compared and mixed. */
+/** Addresses the parts of a payload, to report, compare or replace them. */
 import { isDeepStrictEqual } from "node:util";
 import { isDirectInstance } from "../util/realm.ts";
 import type { SchemaIssue } from "./schema.ts";
@@ -19,14 +19,15 @@ export function isContainer(value: unknown): value is Readonly<Record<string, un
   return Array.isArray(value) || isDirectInstance(value, Object);
 }
 
-/** Identifies a path in a set or a map. */
-export function idOf(path: Path): string {
-  return JSON.stringify(path.map(String));
+/** Identifies a path in a set or a map. It is the same for all elements of an array. */
+export function fieldOf(path: Path): string {
+  return JSON.stringify(path.filter((key) => typeof key !== "number").map(String));
 }
 
-/** Like `idOf`, but the same for all elements of an array. */
-export function fieldOf(path: Path): string {
-  return idOf(path.filter((key) => typeof key !== "number"));
+/** The paths of the values that match, other than arrays and plain objects. */
+export function pathsWhere(payload: unknown, matches: (value: unknown) => boolean, path: Path = []): Path[] {
+  if (!isContainer(payload)) return matches(payload) ? [path] : [];
+  return keysOf(payload).flatMap((key) => pathsWhere(payload[key], matches, [...path, key]));
 }
 
 /** The part at a path, or undefined if there is none. */

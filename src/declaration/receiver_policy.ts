@@ -1,5 +1,7 @@
 import { type Batching, type BatchPolicy, resolveBatchPolicy } from "./batch.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import type { AnyEventDefinition } from "./event.ts";
+import type { PayloadLimits } from "./payload.ts";
 import { type Duration, longDuration, optional } from "../util/duration.ts";
 import { type ReceiverLimits, resolveLimits } from "./receiver_limits.ts";
 import type {
@@ -27,6 +29,8 @@ export interface Publishing {
   readonly key: ((...args: never[]) => string | null) | undefined;
   /** Additional versions in which events of the same name are published. */
   readonly alsoAs: readonly AnyEventDefinition[];
+  /** Converts a stored event to those versions, before the attempt. The handler gets the result as its payload. */
+  readonly convert?: (event: EventRecord, definition: AnyEventDefinition, limits: PayloadLimits) => unknown;
   /** Whether `maxAttempts` is the publisher's own option, and not a default of its broker or outbox. */
   readonly setsMaxAttempts?: boolean;
 }

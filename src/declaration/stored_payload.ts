@@ -3,18 +3,15 @@
  *
  * SQL can fire numbers that JavaScript cannot hold. The digits alone do not show that: `1152921504606847000` is 2^60 if
  * JavaScript wrote it, and another integer if SQL did. So the intake marks such a payload, and it is then read like a
- * consumed message, except for its decimals; see `sql_decimals.ts`. The numbers stay as they were fired, because
- * publishers send the stored text.
+ * consumed message; see `long_numbers.ts`. The numbers stay as they were fired, because publishers send the stored text.
  *
  * @module
  */
-import { isDeepStrictEqual } from "node:util";
-import { type Decimals, quoteInexactNumbers } from "../util/exact_json.ts";
+import { quoteInexactNumbers } from "../util/exact_json.ts";
 import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
-import { acceptedBySchema, payloadFor } from "./readings.ts";
-import { withDecimalsAsNumbers } from "./sql_decimals.ts";
+import { decodeLongNumbers } from "./long_numbers.ts";
 
 /**
  * Ends a marked payload. Neither `fire` nor the SQL function stores a trailing space, and earlier releases ignore it.
@@ -41,7 +38,6 @@ export function withoutMark(text: string): string {
  * Shared by the relay, inline receivers and test utilities. Returns a promise only if the validator is asynchronous or
  * the payload is marked.
  *
- * @param onRounded called if the result was computed from a decimal that lost digits
  * @throws {PayloadUndecodable} naming the path, what was expected and the type, never the value
  * @throws {PayloadUpgradeFailed} with the message of any error that `upgrade` threw, which may quote the payload
  */
@@ -49,18 +45,12 @@ export function decodePayload(
   definition: AnyEventDefinition,
   text: string,
   version: number,
-  onRounded: () => void = () => {},
 ): unknown | Promise<unknown> {
-  const payload = parsePayload(definition.name, text, "exact");
-  if (!text.endsWith(MARK)) return decodeJson(definition, payload, version);
-  const read = (decimals: Decimals): Json => parsePayload(definition.name, text, decimals);
-  const data = { payload, version, alternative: { needsSchema: false, read } };
-  if (definition.schema === undefined) return payloadFor(definition, data, false, onRounded);
-  return acceptedBySchema(definition, data, false, onRounded).then(async (accepted) => {
-    const result = await withDecimalsAsNumbers(definition, text, version, accepted);
-    if (!isDeepStrictEqual(result, accepted.result)) onRounded();
-    return result;
-  });
+  if (!text.endsWith(MARK)) return decodeJson(definition, parsePayload(definition.name, text), version);
+  const longNumbers = new Set<string>();
+  const payload = parsePayload(definition.name, text, longNumbers);
+  // In SQL any division makes a long decimal, so a receiver with a loose schema expects a number there.
+  return decodeLongNumbers(definition, { payload, version, longNumbers, allowsEither: false });
 }
 
 /**
@@ -72,10 +62,10 @@ export function storedPayload(definition: AnyEventDefinition, text: string, vers
   return applyUpgrade(definition, parsePayload(definition.name, text), version);
 }
 
-/** Parses a stored payload. If it is marked, its large integers become text. */
-export function parsePayload(eventName: string, text: string, decimals: Decimals = "rounded"): Json {
+/** Parses a stored payload. If it is marked, its long numbers become text, which is also added to `longNumbers`. */
+export function parsePayload(eventName: string, text: string, longNumbers?: Set<string>): Json {
   try {
-    return JSON.parse(text.endsWith(MARK) ? quoteInexactNumbers(text, false, decimals, true) : text);
+    return JSON.parse(text.endsWith(MARK) ? quoteInexactNumbers(text, false, longNumbers) : text);
   } catch {
     // Drop the parser's error: its message quotes the payload.
     throw new PayloadUndecodable(eventName, "", "must be JSON, got text that is not");

@@ -152,7 +152,8 @@ export class AttemptRunner implements Runner {
       this.#countStart(attempt);
       const renewing = this.#leases.ensureLive(attempt);
       if (renewing) await renewing;
-      const decoding = attempt.outcome ? undefined : decode(this.#core, attempt, this.#versionSkew);
+      const isInTransaction = this.#options.within !== undefined;
+      const decoding = attempt.outcome ? undefined : decode(this.#core, attempt, this.#versionSkew, isInTransaction);
       if (decoding) await decoding;
       if (!attempt.outcome && this.#isForTaskQueue(attempt)) await this.#enqueue(attempt);
       if (!attempt.outcome) this.#begin(attempt);

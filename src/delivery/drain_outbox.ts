@@ -24,7 +24,8 @@ export interface DrainOutboxOptions {
 /**
  * Runs all due deliveries to completion through the relay's pipeline, for tests. Skips retry backoff, so a failing
  * delivery is dead after one call, but respects scheduled times. Rows of unknown receivers are orphaned immediately,
- * and rows of undeclared events or versions become dead. Ignores `rateLimit` and `circuitBreaker`.
+ * and rows of undeclared events or versions, or with a refused payload, become dead. Ignores
+ * `rateLimit` and `circuitBreaker`.
  *
  * First waits for the on-commit receivers and eager deliveries of `joinTransaction`, which the counts do not include.
  *

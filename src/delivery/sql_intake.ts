@@ -18,10 +18,7 @@
  */
 import type { Core } from "../core.ts";
 import type { BatchContext } from "../declaration/batch.ts";
-import { applyUpgrade } from "../declaration/codec.ts";
-import { decodePayload, markSqlNumbers, parsePayload, storedPayload } from "../declaration/stored_payload.ts";
-import type { AnyEventDefinition } from "../declaration/event.ts";
-import { encodePayload } from "../declaration/payload.ts";
+import { storedPayload } from "../declaration/stored_payload.ts";
 import { declareReceiver, type Receiver } from "../declaration/receiver.ts";
 import type { ReceiverOptions } from "../declaration/receiver_options.ts";
 import { policyOf } from "../declaration/receiver_policy.ts";
@@ -37,17 +34,15 @@ import type { EventRecord, NewDelivery } from "../storage/contract/records.ts";
 import { byId } from "../storage/sql/claimed.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
-import { isError } from "../util/realm.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
 import type { DurableContext } from "./executor/context.ts";
+import type { IntakePayload } from "./executor/decode_intake.ts";
 
 const log = logger(["firing"]);
 
 const NO_KEY =
   "{event} was fired from SQL without a key, so ordered receivers may get it out of order; pass key => ...";
-const ROUNDED = "{event} was fired from SQL with a long number, which receivers get rounded; to keep every digit, " +
-  "cast it to text";
 
 type Validated = Prepared & { readonly row: AcceptedEvent };
 
@@ -56,8 +51,9 @@ export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFai
 
 /**
  * Declares the receiver, with the key `owed.fire`, that accepts events fired from SQL. It validates each one and adds
- * its deliveries to the other receivers. For an unknown name or an invalid payload its own delivery is dead at once;
- * errors of `targets`, `due` and inline receivers get five attempts. It gets no event that is fired from TypeScript.
+ * its deliveries to the other receivers. An unknown name or version, or an invalid payload, waits `orphanAfter` for a
+ * release that accepts it, and its delivery is then dead. Errors that callbacks throw get five attempts. It gets
+ * no event that is fired from TypeScript.
  *
  * @returns the receiver, to be listed in `createOutbox`
  * @throws {TypeError | RangeError} for an unknown or invalid option
@@ -72,7 +68,8 @@ export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFai
  */
 export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
   rejectUnknownOptions(options, ["lane", "backoff", "onFailure"], "declare the SQL intake");
-  const handler = (_: never, ctx: unknown) => acceptBatch(ctx as BatchContext, intake);
+  const handler = (payloads: readonly IntakePayload[], ctx: unknown) =>
+    acceptBatch(payloads, ctx as BatchContext, intake);
   // The SQL function fixes `maxAttempts`; it is repeated here for display.
   const policy = policyOf(INTAKE_KEY, { ...options, ordered: true, batch: { max: INTAKE_BATCH_SIZE }, maxAttempts: 5 });
   const intake: Receiver = declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
@@ -81,10 +78,10 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
 
 /**
  * The intake's handler. The SQL function cannot know the application's declarations, so it stores only the event and
- * one delivery to this receiver. This does the rest of what `fire` does: it validates each event, runs inline receivers
- * and adds the other receivers' deliveries, all in the transaction that acknowledges the batch.
+ * one delivery to this receiver. This does the rest of what `fire` does, for the events that `decodeForIntake`
+ * has validated: it runs inline receivers and adds the other receivers' deliveries, all in the transaction that acknowledges the batch.
  */
-async function acceptBatch(ctx: BatchContext, intake: Receiver): Promise<void> {
+async function acceptBatch(payloads: readonly IntakePayload[], ctx: BatchContext, intake: Receiver): Promise<void> {
   const scope = await ctx.transaction() as TxScope;
   const { core } = scope;
   const members = [...(ctx.deliveries as readonly DurableContext[]).entries()]
@@ -108,7 +105,7 @@ async function acceptBatch(ctx: BatchContext, intake: Receiver): Promise<void> {
     // An inline receiver may fire events, which must not overtake the earlier events of this key.
     if (predecessorId !== undefined && core.registry.receiversOf(event.name).some(isInline)) await storeAccepted();
     try {
-      const prepared = await validate(core, event, intake);
+      const prepared = await prepare(core, event, payloads[index]!);
       const own = await deliveriesOf(scope, prepared);
       prepared.isOwed = own.length > 0;
       accepted.push(prepared);
@@ -123,52 +120,21 @@ async function acceptBatch(ctx: BatchContext, intake: Receiver): Promise<void> {
   await storeAccepted();
 }
 
-/** @throws {PermanentFailure} if the declarations refuse the event; a retry would only hold up its key */
-async function validate(core: Core, event: EventRecord, intake: Receiver): Promise<Validated> {
-  const definition = declarationOf(core, event);
-  try {
-    const payload = markSqlNumbers(event.payload);
-    // For its checks of size, depth and characters.
-    encodePayload(event.name, parsePayload(event.name, payload), core.settings.payload);
-    const decoded = await decodePayload(
-      definition,
-      payload,
-      event.version,
-      () => warnOfEvent(intake, ROUNDED, event.name),
-    );
-    if (definition.schema) await warnOfDroppedFields(definition, inputOf(definition, payload, event.version), decoded);
-    const row = {
-      ...event,
-      ...definition.retention,
-      markedPayload: payload === event.payload ? null : payload,
-      key: keyOf(definition, decoded) ?? event.key,
-      topic: definition.topic ?? null,
-      dedupeKey: null,
-      suppressedReason: null,
-    };
-    return { row, decoded, receivers: core.registry.receiversOf(event.name), isOwed: false };
-  } catch (error) {
-    throw new PermanentFailure(isError(error) ? error.message : `The key function of "${event.name}" failed`);
+async function prepare(core: Core, event: EventRecord, validated: IntakePayload): Promise<Validated> {
+  const { definition, payload, decoded } = validated;
+  if (definition.schema) {
+    await warnOfDroppedFields(definition, storedPayload(definition, payload, event.version), decoded);
   }
-}
-
-/** The upgraded payload, to compare with the schema's output. */
-function inputOf(definition: AnyEventDefinition, payload: string, version: number): unknown {
-  try {
-    return storedPayload(definition, payload, version);
-  } catch {
-    // The event is valid, so its upgrade needs long decimals as text.
-    return applyUpgrade(definition, parsePayload(definition.name, payload, "exact"), version);
-  }
-}
-
-function declarationOf({ registry }: Core, { name, version }: EventRecord): AnyEventDefinition {
-  const definition = registry.events.get(name);
-  if (definition !== undefined && version <= definition.version) return definition;
-  const problem = definition === undefined
-    ? "this outbox does not declare it; correct the name in SQL, or list the event"
-    : `it has version ${version}, and version ${definition.version} is declared; correct it in SQL, or deploy that version`;
-  throw new PermanentFailure(`Cannot accept event "${name}": ${problem} and requeue this delivery`);
+  const row = {
+    ...event,
+    ...definition.retention,
+    markedPayload: payload === event.payload ? null : payload,
+    key: keyOf(definition, decoded) ?? event.key,
+    topic: definition.topic ?? null,
+    dedupeKey: null,
+    suppressedReason: null,
+  };
+  return { row, decoded, receivers: core.registry.receiversOf(event.name), isOwed: false };
 }
 
 /** The application's callbacks run in a savepoint, so that their failure spares the rest of the batch. */

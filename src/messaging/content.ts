@@ -1,9 +1,9 @@
 // Decodes a message's bytes as JSON, text or base64 without loss: each function returns what was sent, or throws.
 // `fromDoubles` means that the sender is known to have serialized JavaScript numbers; see `quoteInexactNumbers`.
 import { Buffer, isUtf8 } from "node:buffer";
-import type { MessageData } from "../declaration/readings.ts";
 import type { DeadReason } from "../storage/contract/inbox.ts";
-import { type Decimals, quoteInexactNumbers } from "../util/exact_json.ts";
+import { quoteInexactNumbers } from "../util/exact_json.ts";
+import type { MessageData } from "./message_data.ts";
 
 /** Why a message is dead-lettered before it reaches a handler. Only a custom decoder's error may quote the message. */
 export class DecodeError extends Error {
@@ -23,9 +23,7 @@ export interface JsonDocument {
   /** The result of `JSON.parse`. Numbers may be rounded, so never take a payload from it. */
   readonly value: unknown;
   /** The value with no number rounded; see {@linkcode quoteInexactNumbers}. */
-  exact(fromDoubles: boolean): unknown;
-  /** Parses the text again, into a value that shares nothing with earlier ones. */
-  reparse(fromDoubles: boolean, decimals: Decimals): unknown;
+  exact(fromDoubles: boolean, longNumbers?: Set<string>): unknown;
 }
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
@@ -47,21 +45,18 @@ export function parseJson(json: Uint8Array | string): JsonDocument {
   }
   return {
     value,
-    exact(fromDoubles) {
-      const quoted = quoteInexactNumbers(text, fromDoubles);
+    exact(fromDoubles, longNumbers) {
+      const quoted = quoteInexactNumbers(text, fromDoubles, longNumbers);
       return quoted === text ? value : JSON.parse(quoted);
     },
-    reparse: (fromDoubles, decimals) => JSON.parse(quoteInexactNumbers(text, fromDoubles, decimals)),
   };
 }
 
 /** The data of a JSON document, or of one of its fields. */
 export function jsonData(json: JsonDocument, fromDoubles: boolean, field?: string): MessageData {
-  const select = (root: unknown): unknown => field === undefined ? root : Object(root)[field];
-  const exact = json.exact(fromDoubles);
-  if (exact === json.value) return { payload: select(exact) };
-  const read = (decimals: Decimals): unknown => select(json.reparse(fromDoubles, decimals));
-  return { payload: select(exact), alternative: { needsSchema: false, read } };
+  const longNumbers = new Set<string>();
+  const root = json.exact(fromDoubles, longNumbers);
+  return { payload: field === undefined ? root : Object(root)[field], longNumbers };
 }
 
 /** A content type in lower case, without parameters. Empty if there is none. */
@@ -86,9 +81,7 @@ export function decodeData(bytes: Uint8Array, contentType: unknown, fromDoubles:
   const isText = charset === undefined ? /^text\/|[/+]xml$/.test(type) : charset.toLowerCase() !== "binary";
   const payload = isText ? decodeText(bytes, charset ?? "utf-8") : bytes;
   // HTTP clients label a JSON string text/plain by default, often with a charset that they did not use.
-  const read = (decimals: Decimals): unknown =>
-    parseJson(isUtf8(bytes) ? bytes : payload).reparse(fromDoubles, decimals);
-  return { payload, alternative: { needsSchema: true, read } };
+  return { payload, asJson: () => jsonData(parseJson(isUtf8(bytes) ? bytes : payload), fromDoubles) };
 }
 
 function decodeText(bytes: Uint8Array, charset: string): string {

@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
 import type { PayloadLimits } from "../declaration/payload.ts";
-import type { MessageData } from "../declaration/readings.ts";
 import type { DeadReason, InboxMessage } from "../storage/contract/inbox.ts";
 import { isDate, isInstance, isPromise } from "../util/realm.ts";
 import { isEventId } from "../util/uuid.ts";
@@ -16,7 +15,7 @@ import { decodeBase64, decodeData, DecodeError, jsonData, type JsonDocument, par
 import { INEXACT_PREFIX } from "./amqp_headers.ts";
 import type { MessageDecoder } from "./decoder.ts";
 import { parseEventTime } from "./event_time.ts";
-import type { Decimals } from "../util/exact_json.ts";
+import type { MessageData } from "./message_data.ts";
 import { isName, storedName } from "./names.ts";
 import type { IncomingMessage } from "./subscription.ts";
 
@@ -116,14 +115,8 @@ export function isUnreadable(read: Envelope | Unreadable): read is Unreadable {
 
 /** Runs a custom decoder. Returns undefined if it leaves the message to the built-in formats. */
 function partsOfCustom(message: IncomingMessage, decode: MessageDecoder): Parts | undefined {
-  let hasLongNumbers = false;
-  const decoded = decode(message, {
-    parseJson(json) {
-      const { payload, alternative } = jsonData(parseJson(json), false);
-      hasLongNumbers ||= alternative !== undefined;
-      return payload;
-    },
-  });
+  const longNumbers = new Set<string>();
+  const decoded = decode(message, { parseJson: (json) => parseJson(json).exact(false, longNumbers) });
   if (decoded === undefined) return undefined;
   if (isPromise(decoded)) {
     decoded.catch(() => {});
@@ -137,10 +130,7 @@ function partsOfCustom(message: IncomingMessage, decode: MessageDecoder): Parts 
     throw new DecodeError("unparseable", "decode returned an id or key that is not a safe integer; return a string");
   }
   const time = isDate(occurredAt) ? occurredAt.toJSON() : occurredAt;
-  const read = (decimals: Decimals): unknown =>
-    decode(message, { parseJson: (json) => parseJson(json).reparse(false, decimals) })?.payload;
-  const alternative = hasLongNumbers ? { needsSchema: true, read } : undefined;
-  return { ...decoded, id: numberAsText(id), occurredAt: time, alternative };
+  return { ...decoded, id: numberAsText(id), occurredAt: time, longNumbers, expectsText: true };
 }
 
 function numberAsText(value: unknown): unknown {
@@ -231,7 +221,7 @@ function validateEnvelope(
   { maxDepth }: PayloadLimits,
   fallbackId: string | undefined,
 ): Envelope {
-  const { payload, alternative, version = 1 } = parts;
+  const { payload, longNumbers, expectsText, asJson, version = 1 } = parts;
   if (payload === undefined) throw new DecodeError("unparseable", "it has no payload");
   withinDepth(payload, maxDepth);
   if (typeof version !== "number" || !Number.isInteger(version) || version < 1 || version > 32767) {
@@ -262,8 +252,13 @@ function validateEnvelope(
     trace: traceOf(message, parts),
     // Bytes cannot be frozen. Copy them, so that a handler cannot change the body that is stored for a retry.
     payload: isInstance(payload, Uint8Array) ? new Uint8Array(payload) : payload,
-    alternative: alternative &&
-      { ...alternative, read: (decimals) => withinDepth(alternative.read(decimals), maxDepth) },
+    longNumbers,
+    expectsText,
+    asJson: asJson && (() => {
+      const data = asJson();
+      withinDepth(data.payload, maxDepth);
+      return data;
+    }),
   };
 }
 

@@ -1,5 +1,5 @@
 import { decodePayload, storedPayload } from "../declaration/stored_payload.ts";
-import { warnIfUnconverted } from "../declaration/unconverted_version.ts";
+import { requireConversion } from "../declaration/codec.ts";
 import { type AnyEventDefinition, isEvent, publishedTopic } from "../declaration/event.ts";
 import { encodePayload, type PayloadLimits } from "../declaration/payload.ts";
 import { rejectUnknownOptions, requireCallable, show } from "../util/validation.ts";
@@ -79,33 +79,48 @@ export interface Version {
   readonly topic: string;
 }
 
+/** An event's payload in each of its additional versions. */
+export type ConvertedPayloads = ReadonlyMap<AlsoAs, string>;
+
 /**
- * Builds an event's additional versions. All are built before any is sent, so a failed conversion publishes nothing.
- * They share the event id, so a consumer that reads both topics during a migration processes the event once.
+ * Converts an event to its additional versions. All are built before any is sent, so a failed conversion publishes
+ * nothing.
  *
  * @throws the error from `from` or from schema validation, or a `TypeError` if `from` returns undefined or a promise
  */
-export async function otherVersionsOf(
-  own: Version,
+export async function convertPayloads(
+  event: EventRecord,
   definition: AnyEventDefinition,
   others: readonly AlsoAs[],
   limits: PayloadLimits,
-): Promise<Version[]> {
-  const versions: Version[] = [];
+): Promise<ConvertedPayloads> {
+  const payloads = new Map<AlsoAs, string>();
   for (const other of others) {
-    if (other.event.name !== own.event.name) continue;
+    // A row fired before the newer version existed needs no conversion.
+    const isStoredVersion = other.event.version === event.version;
+    payloads.set(other, isStoredVersion ? event.payload : await convertPayload(event, definition, other, limits));
+  }
+  return payloads;
+}
+
+/**
+ * Builds an event's additional versions. They share the event id, so a consumer that reads both topics during a
+ * migration processes the event once.
+ *
+ * @throws {TypeError} if one would go to the topic of the event itself
+ */
+export function otherVersionsOf(own: Version, payloads: ConvertedPayloads): Version[] {
+  const versions: Version[] = [];
+  for (const [other, payload] of payloads) {
     const { version } = other.event;
     const topic = topicOf(other.event);
-    // A row fired before the newer version existed needs no conversion.
-    const isStoredVersion = version === own.event.version;
-    if (isStoredVersion && topic === own.topic) continue;
+    if (version === own.event.version && topic === own.topic) continue;
     if (topic === own.topic) {
       throw new TypeError(
         `Cannot publish event "${own.event.name}" also as version ${version}: version ${own.event.version} goes to ` +
           `topic "${topic}" too; give each version a topic of its own`,
       );
     }
-    const payload = isStoredVersion ? own.event.payload : await convertPayload(own.event, definition, other, limits);
     versions.push({ event: { ...own.event, version, payload }, topic });
   }
   return versions;
@@ -117,7 +132,7 @@ async function convertPayload(
   { event, from }: AlsoAs,
   limits: PayloadLimits,
 ): Promise<string> {
-  warnIfUnconverted(definition, version);
+  requireConversion(definition, version);
   // Parse again for each version, because `from` may mutate its argument.
   const converted = from(storedPayload(definition, payload, version));
   if (converted === undefined || isPromise(converted)) {

@@ -10,7 +10,15 @@ import { checkReturned } from "../retry/handler_mistakes.ts";
 import { dateOf } from "../util/instant.ts";
 import type { EventRecord } from "../storage/contract/records.ts";
 import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.ts";
-import { allConfirmed, type AlsoAs, otherVersionsOf, validateAlsoAs, type Version } from "./also_as.ts";
+import {
+  allConfirmed,
+  type AlsoAs,
+  type ConvertedPayloads,
+  convertPayloads,
+  otherVersionsOf,
+  validateAlsoAs,
+  type Version,
+} from "./also_as.ts";
 import { TopicBreaker } from "./topic_breaker.ts";
 import type { Broker } from "../messaging/broker.ts";
 import { encodeEnvelope, type EnvelopeFormat, type EnvelopeInput } from "../messaging/encode_envelope.ts";
@@ -202,6 +210,10 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
     topic,
     key,
     alsoAs: alsoAs.map((other) => other.event),
+    convert(event, definition, limits) {
+      const others = alsoAs.filter((other) => other.event.name === event.name);
+      return others.length === 0 ? undefined : convertPayloads(event, definition, others, limits);
+    },
     setsMaxAttempts: options.maxAttempts !== undefined,
   };
   const breaker = new TopicBreaker(receiverKey);
@@ -217,7 +229,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
       }),
       publishes: Object.freeze(publishes),
     }),
-    handler: (_payload: never, context) => {
+    handler: (converted: ConvertedPayloads | undefined, context) => {
       const { core, event, signal, target } = context as DurableContext;
       const ordering = key ? validateKey(key(publishedEvent(event)), event) : event.key;
       const send = (one: Version, id: string): Promise<void> =>
@@ -234,16 +246,14 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
           : topic ?? publishedTopic(event),
       };
       if (targets) return send({ ...own, event: withoutContext(event) }, messageIdFor(receiverKey, target, event));
-      if (!alsoAs.some((other) => other.event.name === event.name)) return send(own, event.id);
-      const definition = core.registry.events.get(event.name)!;
-      return otherVersionsOf(own, definition, alsoAs, core.settings.payload).then((others) => {
-        // Check all topics first, or each deferral would duplicate the versions whose topics work.
-        for (const version of [own, ...others]) breaker.throwIfSuspended(version.topic);
-        return allConfirmed([
-          send(own, event.id),
-          ...others.map((other) => send(other, messageIdOfVersion(event.id, other.event.version))),
-        ]);
-      });
+      if (converted === undefined) return send(own, event.id);
+      const others = otherVersionsOf(own, converted);
+      // Check all topics first, or each deferral would duplicate the versions whose topics work.
+      for (const version of [own, ...others]) breaker.throwIfSuspended(version.topic);
+      return allConfirmed([
+        send(own, event.id),
+        ...others.map((other) => send(other, messageIdOfVersion(event.id, other.event.version))),
+      ]);
     },
   });
 }

@@ -63,10 +63,10 @@ function printInTest(owner: Owner, { level, template, properties, thrown }: Fail
   });
 }
 
-/** Says why a payload could not be decoded. A schema's own error would otherwise look like the handler's. */
+/** Says why a payload could not be decoded, for an error that the handler did not throw. */
 export function describeDecodeFailure(error: unknown): string {
   if (isThrown(error, PayloadUpgradeFailed)) return "the event's upgrade failed";
-  if (!isThrown(error, PayloadUndecodable)) return "the event's schema threw";
+  if (!isThrown(error, PayloadUndecodable)) return "the payload could not be decoded";
   return error.issues.length > 0 ? "the event's schema rejected the payload" : "the payload is invalid";
 }
 

@@ -1,7 +1,7 @@
 /**
  * How an attempt ended, before the retry policy is applied. `decideSettlement` turns it into a change to the row.
  *
- * - `undecodable`: the payload could not be parsed, upgraded or validated.
+ * - `undecodable`: this release refuses the payload. It has waited `waitedMs` for another; undefined the first time.
  * - `unknownReceiver`: this process does not list the receiver as a durable one.
  * - `lapsedTooOften`: more than `maxLapses` claims expired without an outcome, so the handler was not run again.
  * - `lost`: another worker holds the row and will record its own outcome.
@@ -17,7 +17,7 @@
 export type Outcome =
   | { readonly kind: "succeeded" }
   | { readonly kind: "failed"; readonly error: unknown }
-  | { readonly kind: "undecodable"; readonly error: unknown }
+  | { readonly kind: "undecodable"; readonly error: unknown; readonly waitedMs?: number | undefined }
   | { readonly kind: "unknownReceiver" }
   | { readonly kind: "undeclaredEvent"; readonly firstSeenAgoMs: number }
   | { readonly kind: "newerVersion"; readonly firstSeenAgoMs: number }

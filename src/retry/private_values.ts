@@ -47,7 +47,7 @@ export function storedPrivateValues(
   const definition = registry.events.get(name);
   if (!definition?.private.length) return [];
   try {
-    // A handler may have got a long number from SQL either rounded or as text.
+    // A long number from SQL arrives as text, which a schema may have rounded.
     const readings = new Set([payload, quoteInexactNumbers(payload)]);
     return [...readings].flatMap((text) => privateValuesOf(definition, JSON.parse(text), version));
   } catch {

@@ -7,12 +7,6 @@
 const MAY_ROUND = /\d[\d.]{15}|\d[eE][+-]?\d{3,}(?![\w"-])/;
 /** An escape sequence, a quote or a number: enough to find the numbers that are outside strings. */
 const TOKEN = /\\.|"|-?\d[\d.eE+-]*/g;
-const MAX_FLOAT_DIGITS = 17;
-
-/**
- * How to read a decimal that a double cannot hold: as its source text, as the nearest number, or as that number's text.
- */
-export type Decimals = "exact" | "rounded" | "rounded text";
 
 /**
  * Quotes the numbers of a valid JSON text that `JSON.parse` would change, so that they parse as their source text.
@@ -20,44 +14,17 @@ export type Decimals = "exact" | "rounded" | "rounded text";
  *
  * @param fromDoubles whether the producer is known to have serialized JavaScript numbers. `1152921504606847000` is then
  * the short form of 2^60; from another producer it may be an id, which differs from that double by 24.
- * @param expandsFloats whether the producer writes floats without an exponent, as `jsonb` does. An integer with the
- * digits of a float is then read like a long decimal.
+ * @param quoted collects the text of the numbers that were quoted
  */
-export function quoteInexactNumbers(
-  json: string,
-  fromDoubles = false,
-  decimals: Decimals = "exact",
-  expandsFloats = false,
-): string {
+export function quoteInexactNumbers(json: string, fromDoubles = false, quoted?: Set<string>): string {
   if (!MAY_ROUND.test(json)) return json;
   let inString = false;
   return json.replace(TOKEN, (token) => {
     if (token === '"') inString = !inString;
     if (inString || !MAY_ROUND.test(token) || fitsDouble(token, fromDoubles)) return token;
-    const mayRound = isRoundable(token) || expandsFloats && hasDigitsOfFloat(token);
-    if (decimals === "exact" || !mayRound) return `"${token}"`;
-    return decimals === "rounded" ? token : `"${Number(token)}"`;
+    quoted?.add(token);
+    return `"${token}"`;
   });
-}
-
-/**
- * Whether the number is a quantity that may be rounded. An integer with all its digits written out may be an id, even
- * as 9007199254740993.0 or 9.007199254740993e15, so it is not.
- */
-function isRoundable(literal: string): boolean {
-  if (!Number.isFinite(Number(literal))) return false;
-  const [, whole = "", fraction = "", exponent = "0"] = /(\d+)(?:\.(\d+))?(?:e(.+))?/i.exec(literal)!;
-  const places = fraction.length - Number(exponent);
-  return places < 0 || (places > 0 && /[1-9]/.test((whole + fraction).slice(-places)));
-}
-
-/** Whether the integer looks like a double that was printed without its exponent, such as 1e30 written out in full. */
-function hasDigitsOfFloat(integer: string): boolean {
-  const value = Number(integer);
-  // It may also be an id, so it must print unchanged. From 1e21, JavaScript prints an exponent.
-  if (Math.abs(value) < 1e21) return String(value) === integer;
-  const digits = significantDigits(integer);
-  return digits.length <= MAX_FLOAT_DIGITS && digits === significantDigits(value.toPrecision(digits.length));
 }
 
 /** Whether parsing the literal as a JavaScript number loses nothing. */

@@ -318,7 +318,14 @@ async function runsDockerfile(project: Terminal, runtime: Runtime): Promise<void
   const [port, probes] = [await freePort(), await freePort()];
   await using mail = await startMailService();
   const container = new Terminal(image.cwd)
-    .with({ ...image.env, DATABASE_URL: database.url, MAIL_URL: mail.url, PORT: port, METRICS_PORT: 0, OWED_PORT: probes });
+    .with({
+      ...image.env,
+      DATABASE_URL: database.url,
+      MAIL_URL: mail.url,
+      PORT: port,
+      METRICS_PORT: 0,
+      OWED_PORT: probes,
+    });
   const [migrate, serve, startRelay] = commands.slice(build + 1)
     .map((command) => image.command(command.split(" shop")[1]!.match(/\S+/g) ?? []).join(" "));
   await container.run(migrate!);

@@ -2,6 +2,7 @@
  * Tells the application about an attempt that did not end in a recorded success, through the log and the receiver's
  * `onFailure` hook. `Completer` calls it after the write, so nothing here changes the delivery.
  */
+import { isIntake } from "../../declaration/receiver.ts";
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { describeDuration } from "../../util/duration.ts";
 import { dateOf } from "../../util/instant.ts";
@@ -130,7 +131,7 @@ function logFailedAttempt(
   // The breaker logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.isSpared && isFirstTry(delivery));
-  const cause = outcome?.kind === "undecodable" ? `: ${describeDecodeFailure(outcome.error)}` : "";
+  const cause = attempt.startedAt === undefined ? `: ${describeDecodeFailure(thrownBy(outcome!))}` : "";
   logFailure(log, core, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +
@@ -202,8 +203,8 @@ function warnOfWait(
 }
 
 /**
- * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips rows that could not be decoded, and
- * stale statements, because those are not the receiver's failure.
+ * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips refused payloads and stale
+ * statements, because those are not the receiver's failure. Refusing events is the intake's job, so it does report them.
  */
 async function callOnFailure(
   { outcome, receiver, delivery, number, timeoutMs }: Attempt,
@@ -211,7 +212,9 @@ async function callOnFailure(
   stored: string,
 ): Promise<void> {
   const onFailure = receiver?.policy.onFailure;
-  if (onFailure === undefined || (outcome?.kind !== "failed" && outcome?.kind !== "lapsedTooOften")) return;
+  if (onFailure === undefined) return;
+  const isRefusedByIntake = outcome?.kind === "undecodable" && status === "dead" && isIntake(receiver!);
+  if (outcome?.kind !== "failed" && outcome?.kind !== "lapsedTooOften" && !isRefusedByIntake) return;
   const { event, fence, receiverKey, target } = delivery;
   const failure: DeliveryFailure = {
     deliveryId: fence.id,

@@ -1,14 +1,20 @@
 import type { Core } from "../../core.ts";
+import { PayloadUndecodable } from "../../declaration/codec.ts";
 import { decodePayload } from "../../declaration/stored_payload.ts";
-import { isIntake } from "../../declaration/receiver.ts";
+import { isIntake, type Receiver } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
+import { isThrown } from "../../retry/control_errors.ts";
+import { rejectedForMs } from "../../retry/rejected_payload.ts";
 import { describeUnhandled, OTHER_RELEASE_HINT, type VersionSkew } from "../../retry/version_skew.ts";
 import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/contract/erased.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { type ReleaseMismatch, releaseMismatchOf } from "../../declaration/release_mismatch.ts";
-import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import type { ClaimedDelivery, EventRecord } from "../../storage/contract/records.ts";
+import { waitingSince } from "../../storage/sql/claimed.ts";
 import { logger } from "../../util/log.ts";
+import { isFirstTry } from "../breaker/destination.ts";
+import { decodeForIntake } from "./decode_intake.ts";
 
 const log = logger(["delivery"]);
 
@@ -17,9 +23,16 @@ const log = logger(["delivery"]);
  * its payload.
  *
  * Sets the attempt's payload, or its outcome if the handler cannot run. Returns a promise only for an asynchronous
- * validator or a missing event.
+ * validator, a failure or a missing event.
+ *
+ * @param isInTransaction whether the row was claimed in the caller's transaction
  */
-export function decode(core: Core, attempt: Attempt, skew: VersionSkew): void | Promise<void> {
+export function decode(
+  core: Core,
+  attempt: Attempt,
+  skew: VersionSkew,
+  isInTransaction: boolean,
+): void | Promise<void> {
   const { delivery, receiver } = attempt;
   if (receiver === undefined || receiver.policy.mode !== "durable") return attempt.end({ kind: "unknownReceiver" });
   if (delivery.lapses > core.settings.maxLapses) return attempt.end({ kind: "lapsedTooOften" });
@@ -32,22 +45,44 @@ export function decode(core: Core, attempt: Attempt, skew: VersionSkew): void | 
   }
   const mismatch = releaseMismatchOf(core.registry, receiver, event);
   if (mismatch) return markVersionSkew(skew, attempt, mismatch);
-  // These read the stored payload themselves.
-  if (receiver.policy.publishes || isIntake(receiver)) return;
   try {
-    const payload = decodePayload(definition!, event.payload, event.version);
+    const payload = payloadFor(core, receiver, event);
     if (!(payload instanceof Promise)) {
       attempt.payload = payload;
       return;
     }
     const validating = payload.then(
       (value) => void (attempt.payload = value),
-      (error) => attempt.end({ kind: "undecodable", error }),
+      (error) => markUndecoded(core, attempt, error, isInTransaction),
     );
     return withinTimeout(attempt, validating);
   } catch (error) {
-    attempt.end({ kind: "undecodable", error });
+    return withinTimeout(attempt, markUndecoded(core, attempt, error, isInTransaction));
   }
+}
+
+function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown {
+  if (isIntake(receiver)) return decodeForIntake(core, event);
+  const definition = core.registry.events.get(event.name)!;
+  const { publishes } = receiver.policy;
+  // A publisher sends the stored text, so it decodes only to make other versions.
+  if (publishes) return publishes.convert?.(event, definition, core.settings.payload);
+  return decodePayload(definition, event.payload, event.version);
+}
+
+/** A schema or an upgrade that throws has not judged the payload, so only a refusal waits for another release. */
+async function markUndecoded(core: Core, attempt: Attempt, error: unknown, isInTransaction: boolean): Promise<void> {
+  if (!isThrown(error, PayloadUndecodable)) return attempt.end({ kind: "failed", error });
+  const { delivery } = attempt;
+  // A read outside the caller's transaction could wait for the connection that it holds.
+  if (isFirstTry(delivery) || isInTransaction) return attempt.end({ kind: "undecodable", error });
+  const { event, fence, claimedNow } = delivery;
+  const waitedMs = await rejectedForMs(
+    async () => (await core.storage.operations.failuresOfEvent(event.id, fence.id)).get(fence.id),
+    Number(claimedNow / 1000n),
+    Number(claimedNow - waitingSince(delivery)) / 1000,
+  );
+  attempt.end({ kind: "undecodable", error, waitedMs });
 }
 
 /** An asynchronous validator can hang, so it is subject to the receiver's timeout. */

@@ -38,7 +38,7 @@ export type DeadReason =
   | "unparseable"
   /** It has no id. */
   | "unidentified"
-  /** The payload does not match the handler's schema. */
+  /** The handler's declaration refuses the payload, and no release that accepts it arrived in time. */
   | "mismatched"
   /** The handler reported a permanent failure. */
   | "permanent"

@@ -25,7 +25,8 @@ async function openSteps(
   const owed = `${schema}.deliveries d join ${schema}.events e on e.id = d.event_id where receiver_key = 'see'`;
   return {
     ...shop,
-    another: () => shop.outboxWith([sqlIntake(), see], { settings }),
+    another: () =>
+      shop.outboxWith([sqlIntake(), see], { settings: { ...settings, orphanAfter: { milliseconds: 200 } } }),
     fireSteps: (count: number, keys = 1) =>
       sql.unsafe(
         `select ${schema}.fire('stepped', to_json(n), 'key-' || n % ${keys}) from generate_series(1, ${count}) n`,
@@ -47,12 +48,13 @@ describe("events from SQL that share a key", () => {
     assert.ok(await shop.transactions() <= 10);
   });
 
-  it("pass a refused event within one transaction, and within the caller's limit", async () => {
+  it("wait behind a refused event until it is dead", async () => {
     await using shop = await openSteps({ refused: [3] });
-    await shop.fireSteps(7);
-    assert.deepEqual(await deliverPending(shop.outbox, { limit: 5 }), { succeeded: 4, dead: 1 });
+    await shop.fireSteps(5);
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2, failed: 1 });
+    assert.deepEqual(await shop.accepted(), [1, 2]);
+    assert.deepEqual(await shop.deliverTomorrow(), { succeeded: 2, dead: 1 });
     assert.deepEqual(await shop.accepted(), [1, 2, 4, 5]);
-    assert.equal(await shop.transactions(), 1);
   });
 
   it("wait behind an event that is retried, without using an attempt or holding up another key", async () => {

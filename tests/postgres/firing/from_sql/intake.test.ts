@@ -49,7 +49,7 @@ describe("sqlIntake", () => {
     await backgroundWork(shop.outbox);
     for (const id of [1, "invalid"]) await shop.fireSql(changed({ id }));
     assert.deepEqual(await missed(), []);
-    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2, dead: 1 });
+    assert.deepEqual(await drainOutbox(shop.outbox), { succeeded: 2, dead: 1 });
     assert.deepEqual(await missed(), []);
   });
 
@@ -79,13 +79,13 @@ describe("sqlIntake", () => {
     assert.deepEqual((await shop.outbox.storage.findDeliveries({})).map(({ receiverKey }) => receiverKey), ["see"]);
   });
 
-  it("refuses at once without blocking the key, and accepts after a fix and a requeue", async () => {
+  it("refuses at once in a drain, and accepts after a fix and a requeue", async () => {
     const seen: unknown[] = [];
     const see = receiver(Changed, "see", ({ id }) => void seen.push(id), { ordered: true, onDead: "block" });
     await using shop = await openShop([see], { settings: { maxPayloadBytes: 100 } });
     const refusals: [string, RegExp][] = [
-      [`'orders.paid', '"secret"'`, /event "orders.paid": this outbox does not declare it/],
-      [`'orders.changed', '{"id": 1}', version => 3`, /it has version 3, and version 2 is declared/],
+      [`'orders.paid', '"secret"'`, /event "orders.paid": the payload has no declaration in this outbox/],
+      [`'orders.changed', '{"id": 1}', version => 3`, /payload has version 3, and version 2 is declared/],
       [changed({ id: "secret" }), /payload at id must be number, got a string/],
       [changed({ id: 1, note: "secret".repeat(20) }), /expected at most 100/],
       [changed({ id: 1, note: "secret\0" }), /no NUL character/],
@@ -93,7 +93,7 @@ describe("sqlIntake", () => {
     const ids: string[] = [];
     for (const [args] of refusals) ids.push(await shop.fireSql(`${args}, key => 'order-1'`));
     await shop.fireSql(changed({ id: 1 }, ", key => 'order-1'"));
-    assert.deepEqual(await deliverPending(shop.outbox), { dead: 5, succeeded: 2 });
+    assert.deepEqual(await drainOutbox(shop.outbox), { dead: 5, succeeded: 2 });
     assert.deepEqual([...seen], [1]);
     for (const [index, eventId] of ids.entries()) {
       const [delivery] = await shop.outbox.storage.findDeliveries({ eventId });
@@ -104,8 +104,56 @@ describe("sqlIntake", () => {
     const paid = receiver(event("orders.paid"), "paid", (payload) => void seen.push(payload));
     const fixed = shop.outboxWith([sqlIntake(), see, paid]);
     await requeueDead(fixed);
-    assert.deepEqual(await deliverPending(fixed), { dead: 3, succeeded: 4 });
+    assert.deepEqual(await drainOutbox(fixed), { dead: 3, succeeded: 4 });
     assert.deepEqual(new Set(seen.slice(1)), new Set(["secret", 1]));
+  });
+
+  it("leaves a new name, version or value to the release that knows it, and keeps its key's order", async () => {
+    const seen: unknown[] = [];
+    const release = (version: number, states: [string, ...string[]], names: string[]) => {
+      const events = names.map((name) => event(name, { version, schema: z.enum(states) }));
+      return [sqlIntake(), receiver(events, "see", (state) => void seen.push(state), { ordered: true })];
+    };
+    await using shop = await openShop([]);
+    const old = shop.outboxWith(release(1, ["paid"], ["changed"]));
+    const next = shop.outboxWith(release(2, ["paid", "held"], ["changed", "added"]));
+    for (const args of [`'changed', '"held"', 'k'`, `'added', '"paid"', 'k'`, `'changed', '"held"', 'k', 2`]) {
+      await shop.fireSql(args);
+    }
+    await shop.fireSql(`'changed', '"paid"', 'k'`);
+    assert.deepEqual(await deliverPending(old), { failed: 3 });
+    assert.deepEqual((await old.storage.findDeliveries({})).map(({ attempts }) => attempts), [0, 0, 0, 0]);
+    await drainOutbox(next);
+    assert.deepEqual(seen, ["held", "paid", "held", "paid"]);
+  });
+
+  it("reports a refused event to onFailure once no release has accepted it", async () => {
+    const reported: string[] = [];
+    await using shop = await openShop([]);
+    const outbox = shop.outboxWith([sqlIntake({ onFailure: ({ status }) => void reported.push(status) })]);
+    await shop.fireSql(`'misspelt', '1'`);
+    assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+    assert.deepEqual(await deliverPending(outbox, { now: new Date(Date.now() + 86_400_000) }), { dead: 1 });
+    assert.deepEqual(reported, ["dead"]);
+  });
+
+  it("retries an event whose schema, upgrade or key function throws", async () => {
+    for (const part of ["schema", "upgrade", "key"]) {
+      let isDown = true;
+      const lookUp = <T>(name: string, result: T): T => isDown && name === part ? assert.fail("down") : result;
+      const Placed = event("placed", {
+        version: 2,
+        schema: z.int().refine(() => lookUp("schema", true)),
+        upgrade: (id) => lookUp("upgrade", id),
+        key: () => lookUp("key", "k"),
+      });
+      const settings = { backoff: { base: { hours: 1 } } };
+      await using shop = await openShop([receiver(Placed, "see", idle)], { settings });
+      await shop.fireSql(`'placed', '1'`);
+      assert.deepEqual(await deliverPending(shop.outbox), { failed: 1 }, part);
+      isDown = false;
+      assert.deepEqual(await drainOutbox(shop.outbox), { succeeded: 2 }, part);
+    }
   });
 
   it("lets neither a replay nor a backfill bypass it", async () => {
@@ -115,7 +163,7 @@ describe("sqlIntake", () => {
     assert.deepEqual(await backfill(shop.outbox, "see"), { events: 2, added: 0, suppressed: 2 });
     await cancelDeliveries(shop.outbox, { receivers: ["owed.fire"], reason: "by mistake" });
     assert.deepEqual(await replayEvents(shop.outbox, ids), { reopened: 2, added: 0 });
-    assert.deepEqual(await deliverPending(shop.outbox), { dead: 1, succeeded: 2 });
+    assert.deepEqual(await drainOutbox(shop.outbox), { dead: 1, succeeded: 2 });
   });
 
   it("hides private fields, and delivers no event that was erased before or during its attempt", async () => {

@@ -1,9 +1,18 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { z } from "zod";
-import { deliverPending, erase, event, fire, publish, receiver, replayEvents, showEvent } from "../../../../mod.ts";
+import {
+  deliverPending,
+  drainOutbox,
+  erase,
+  event,
+  fire,
+  publish,
+  receiver,
+  replayEvents,
+  showEvent,
+} from "../../../../mod.ts";
 import { assertFired, inProcessBroker } from "../../../../src/testing/mod.ts";
-import { recordLogs } from "../../../suite/outbox/logs.ts";
 import { openShop } from "./shop.ts";
 
 const ID = "1234567890123456789";
@@ -33,19 +42,7 @@ describe("numbers that are fired from SQL", () => {
     assert.deepEqual(seen, [2 ** 60]);
   });
 
-  it("stay numbers if they are large floats, which jsonb writes as integers", async () => {
-    await recordLogs();
-    const floats = [6.02e23, -1e23, 1e21, 1.2345678901234568e18, Number.MAX_VALUE];
-    for (const Measured of [event("measured"), event("measured", { schema: z.array(z.number()) })]) {
-      const seen: unknown[] = [];
-      await using shop = await openShop([receiver(Measured as never, "see", (values) => void seen.push(values))]);
-      await shop.fireSql(`'measured', to_jsonb('{${floats}}'::float8[])`);
-      await deliverPending(shop.outbox);
-      assert.deepEqual(seen, [floats]);
-    }
-  });
-
-  it("keep their digits if they could be floats, but the schema accepts text", async () => {
+  it("keep their digits even if they could be floats", async () => {
     const seen: unknown[] = [];
     const Paid = event("paid", {
       schema: z.object({ id: z.coerce.bigint(), wei: z.coerce.bigint(), text: z.coerce.string() }),
@@ -59,27 +56,26 @@ describe("numbers that are fired from SQL", () => {
 
   it("are published as they were fired, under an exact key", async () => {
     const broker = inProcessBroker();
-    const publisher = publish(broker, Changed, {
+    const publisher = publish(broker, event("shared", { schema: z.object({ id: z.string(), share: z.string() }) }), {
       format: "cloudevents-binary",
       key: ({ payload }) => (payload as { id: string }).id,
     });
     await using shop = await openShop([publisher]);
     const payload = `{"id": ${ID}, "share": ${THIRD}}`;
-    await shop.fireSql(`'users.changed', '${payload}'`);
+    await shop.fireSql(`'shared', '${payload}'`);
     await deliverPending(shop.outbox);
     assert.deepEqual(broker.published.map(({ key, body }) => [key, new TextDecoder().decode(body)]), [[ID, payload]]);
   });
 
-  it("are numbers for every reader if they are decimals and the schema is loose", async () => {
-    const logs = await recordLogs();
+  it("keep a decimal's digits for every reader", async () => {
     const seen: Record<string, unknown[]> = {};
-    const Priced = event("priced", {
-      schema: z.object({ exact: z.string(), row: z.record(z.string(), z.any()) }),
-      key: ({ row }) => `key ${row.net + 5}`,
-    });
-    const see = (reader: string) => ({ row }: { row: Record<string, unknown> }) =>
-      void (seen[reader] ??= []).push(row.net);
+    const Priced = event("priced", { schema: z.object({ net: z.coerce.string() }), key: ({ net }) => `key ${net}` });
+    const see = (reader: string) => ({ net }: { net: string }) => void (seen[reader] ??= []).push(net);
     const broker = inProcessBroker();
+    const alsoAs = [{
+      event: event("priced", { version: 2, topic: "copy" }),
+      from: (priced: { net: string }) => (see("alsoAs")(priced), priced),
+    }];
     await using shop = await openShop([
       receiver(Priced, "durable", see("durable"), {
         targets: (priced) => (see("targets")(priced), ["a"]),
@@ -88,46 +84,28 @@ describe("numbers that are fired from SQL", () => {
       receiver(Priced, "inline", see("inline"), { mode: "inline" }),
       receiver(Priced, "onCommit", see("onCommit"), { mode: "on-commit" }),
       receiver(Priced, "batch", (batch) => batch.forEach(see("batch")), { batch: { max: 10 } }),
-      publish(broker, Priced, { key: ({ payload, key }) => (see("publisher")(payload as never), key) }),
+      publish(broker, Priced, { alsoAs, key: ({ payload, key }) => (see("publisher")(payload as never), key) }),
     ]);
-    const eventId = await shop.fireSql(
-      `'priced', jsonb_build_object('exact', 1 / 3.0, 'row', jsonb_build_object('net', 100 / 1.19))`,
-    );
+    const eventId = await shop.fireSql(`'priced', jsonb_build_object('net', 1 / 3.0)`);
     await deliverPending(shop.outbox);
     await replayEvents(shop.outbox, [eventId], { receivers: ["durable"] });
     await deliverPending(shop.outbox);
-    const net = Number("84.0336134453781513");
-    await assertFired(shop.outbox, Priced, { payload: { exact: THIRD, row: { net } }, times: 1 });
-    for (const reader of ["durable", "targets", "due", "inline", "onCommit", "batch", "publisher"]) {
-      assert.deepEqual(new Set(seen[reader]), new Set([net]), reader);
+    await assertFired(shop.outbox, Priced, { payload: { net: THIRD }, times: 1 });
+    for (const reader of ["durable", "targets", "due", "inline", "onCommit", "batch", "publisher", "alsoAs"]) {
+      assert.deepEqual(new Set(seen[reader]), new Set([THIRD]), reader);
     }
-    assert.deepEqual(broker.published.map(({ key }) => key), [`key ${net + 5}`]);
-    assert.equal(logs.lines("warning").filter((line) => line.includes("long number")).length, 1);
+    assert.deepEqual(broker.published.map(({ key }) => key), Array(2).fill(`key ${THIRD}`));
   });
 
-  it("are rounded, with one warning, only if they are decimals that the schema takes as numbers", async () => {
-    const logs = await recordLogs();
-    const seen: unknown[] = [];
-    const schema = z.object({ id: z.coerce.bigint(), exact: z.coerce.string(), near: z.number() });
-    await using shop = await openShop([receiver(event("paid", { schema }), "see", (paid) => void seen.push(paid))]);
-    for (const _ of [1, 2]) await shop.fireSql(`'paid', '{"id": ${ID}, "exact": ${THIRD}, "near": ${THIRD}}'`);
-    await deliverPending(shop.outbox);
-    assert.deepEqual(seen, Array(2).fill({ id: BigInt(ID), exact: THIRD, near: 1 / 3 }));
-    assert.equal(logs.lines("warning").filter((line) => line.includes("long number")).length, 1);
-  });
-
-  it("are rounded under a union with text, with a warning whose remedy keeps the digits", async () => {
-    const logs = await recordLogs();
+  it("are refused if they are decimals where a number may be expected, and a cast keeps their digits", async () => {
     const seen: unknown[] = [];
     const Paid = event("paid", { schema: z.union([z.string(), z.number()]) });
     await using shop = await openShop([receiver(Paid, "see", (share) => void seen.push(share))]);
+    const eventId = await shop.fireSql(`'paid', to_jsonb(1 / 3.0)`);
     await shop.fireSql(`'paid', to_jsonb((1 / 3.0)::text)`);
-    await deliverPending(shop.outbox);
-    assert.deepEqual(logs.lines("warning"), []);
-    await shop.fireSql(`'paid', to_jsonb(1 / 3.0)`);
-    await deliverPending(shop.outbox);
-    assert.deepEqual(seen, [THIRD, 1 / 3]);
-    assert.match(logs.lines("warning").join("\n"), /^.*paid.* get rounded; to keep every digit, cast it to text$/);
+    assert.deepEqual(await drainOutbox(shop.outbox), { dead: 1, succeeded: 2 });
+    assert.deepEqual(seen, [THIRD]);
+    assert.match((await shop.outbox.storage.findDeliveries({ eventId }))[0]!.lastError!, /send it as text/);
   });
 
   it("are accepted if an upgrade needs a long decimal as text", async () => {
@@ -142,7 +120,7 @@ describe("numbers that are fired from SQL", () => {
   it("are refused, and shown exactly, if the schema needs a large integer as a number", async () => {
     await using shop = await openShop([], { events: [event("paid", { schema: z.object({ id: z.number() }) })] });
     const eventId = await shop.fireSql(`'paid', '{"id": ${ID}}'`);
-    assert.deepEqual(await deliverPending(shop.outbox), { dead: 1 });
+    assert.deepEqual(await drainOutbox(shop.outbox), { dead: 1 });
     assert.deepEqual((await showEvent(shop.outbox, eventId, { payload: true }))!.payload, { value: { id: ID } });
   });
 
