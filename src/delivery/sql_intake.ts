@@ -52,7 +52,7 @@ export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFai
 /**
  * Declares the receiver, with the key `owed.fire`, that accepts events fired from SQL. It validates each one and adds
  * its deliveries to the other receivers. An unknown name or version, or an invalid payload, waits `orphanAfter` for a
- * release that accepts it, and its delivery is then dead. Errors that callbacks throw get five attempts. It gets
+ * release that accepts it, and its delivery is then dead. Errors that callbacks throw get 20 attempts. It gets
  * no event that is fired from TypeScript.
  *
  * @returns the receiver, to be listed in `createOutbox`
@@ -71,7 +71,12 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
   const handler = (payloads: readonly IntakePayload[], ctx: unknown) =>
     acceptBatch(payloads, ctx as BatchContext, intake);
   // The SQL function fixes `maxAttempts`; it is repeated here for display.
-  const policy = policyOf(INTAKE_KEY, { ...options, ordered: true, batch: { max: INTAKE_BATCH_SIZE }, maxAttempts: 5 });
+  const policy = policyOf(INTAKE_KEY, {
+    ...options,
+    ordered: true,
+    batch: { max: INTAKE_BATCH_SIZE },
+    maxAttempts: 20,
+  });
   const intake: Receiver = declareReceiver({ key: INTAKE_KEY, events: [], handler, policy });
   return intake;
 }

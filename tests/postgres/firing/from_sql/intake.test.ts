@@ -42,6 +42,13 @@ const changed = (payload: object, more = "") => `'orders.changed', '${JSON.strin
 const idle = () => {};
 
 describe("sqlIntake", () => {
+  it("gives an event 20 attempts to be accepted", async () => {
+    const targets = () => Promise.reject(new Error("the directory is down"));
+    await using shop = await openShop([receiver(Changed, "see", idle, { targets })]);
+    await shop.fireSql(changed({ id: 1 }));
+    assert.deepEqual(await drainOutbox(shop.outbox), { failed: 19, dead: 1 });
+  });
+
   it("is not blamed for missed events, whether they wait, were accepted or were refused", async () => {
     await using shop = await openShop([receiver(Changed, "see", idle)]);
     const missed = async () => (await checkOutbox(shop.outbox)).filter(({ id }) => id === "R005");
