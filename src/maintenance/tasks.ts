@@ -3,7 +3,8 @@ import type { Core } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
 import { CleanupPlan, EXPIRY_STEPS } from "../operations/remove/cleanup_plan.ts";
-import { prune, type PruneCursors } from "../operations/remove/prune.ts";
+import { prune } from "../operations/remove/prune.ts";
+import { PruneCursors } from "../operations/remove/prune_cursors.ts";
 import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
@@ -39,7 +40,6 @@ export function roundMsOf({ settings }: Core): number {
 /** The tasks for one occasion, the slowest last. Announcing is not a task, so that it never waits behind a slow one. */
 export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: number) => void = () => {}): UpkeepTask[] {
   const { settings, registry } = core;
-  const pruneCursors: PruneCursors = new Map();
   // These tasks should run in every round. With a whole round as their interval, an early timer would skip one.
   const everyMs = roundMsOf(core) / 2;
   const tasks: (UpkeepTask & { readonly on: readonly Occasion[] })[] = [
@@ -72,10 +72,7 @@ export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: numbe
       on: settings.prune ? ["idle", "pass"] : [],
       everyMs: settings.pruneEveryMs,
       isDelayed: true,
-      run: idleAware(core, async (isIdle, signal) => {
-        if (!isIdle) pruneCursors.clear();
-        onPruned(await pruneExpired(core, signal, pruneCursors));
-      }),
+      run: idleAware(core, async (isIdle, signal) => onPruned(await pruneExpired(core, isIdle, signal))),
     },
   ];
   return tasks.filter(({ on }) => on.includes(occasion));
@@ -89,8 +86,9 @@ export function upkeepOf(core: Core, occasion: Occasion, signal: AbortSignal): U
 }
 
 /** Prunes by the outbox's settings until done or aborted. Returns the number of events. */
-async function pruneExpired(core: Core, signal: AbortSignal, cursors: PruneCursors): Promise<number> {
-  const policy = await readPrunePolicy(core);
+async function pruneExpired(core: Core, isIdle: boolean, signal: AbortSignal): Promise<number> {
+  const { policy, declarations } = await readPrunePolicy(core);
+  await using cursors = new PruneCursors(core, declarations, isIdle);
   const plan = new CleanupPlan(core, EXPIRY_STEPS, { retentionMs: policy.retentionMs });
   const totals = { events: 0, deliveries: 0 };
   try {
@@ -99,15 +97,15 @@ async function pruneExpired(core: Core, signal: AbortSignal, cursors: PruneCurso
       plan,
       batchRows: core.settings.pruneBatchRows,
       limit: Infinity,
-      cursors,
+      scan: cursors.scan,
       signal,
       onProgress: ({ done, deliveries }) => Object.assign(totals, { events: done, deliveries }),
     });
     // Searches one page for deliveries without an event, and goes on only while it finds some.
     for (let isFinding = true; isFinding && !signal.aborted;) {
-      const { deliveries, hasMore } = await sweeperOf(core).prune(plan, policy);
+      const { deliveries, next } = await sweeperOf(core).prune(plan, policy);
       totals.deliveries += deliveries;
-      isFinding = hasMore && deliveries > 0;
+      isFinding = next !== null && deliveries > 0;
     }
   } catch (error) {
     if (error !== signal.reason) throw error;

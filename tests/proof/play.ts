@@ -3,6 +3,7 @@ import type { Core } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
 import { CleanupPlan, EXPIRY_STEPS } from "../../src/operations/remove/cleanup_plan.ts";
 import { prune } from "../../src/operations/remove/prune.ts";
+import { scanAll } from "../../src/operations/remove/prune_cursors.ts";
 import type { PrunePolicy } from "../../src/operations/remove/prune_policy.ts";
 import { completeStorage } from "../../src/storage/contract/backend.ts";
 import type { ClaimedDelivery } from "../../src/storage/contract/records.ts";
@@ -344,10 +345,18 @@ export class Play {
       longerMs: [],
       retentionOf: () => ({ app: "proof", retentionMs: RETENTION_MS }),
       blockingReceivers: null,
+      expiringReceivers: null,
     };
     const core = { storage: completeStorage(this.#storage) } as Core;
     const plan = new CleanupPlan(core, EXPIRY_STEPS, { retentionMs: RETENTION_MS, now: this.#now });
-    const pruned = await prune(core, { policy, plan, batchRows: maxRows, limit: Infinity, now: this.#now });
+    const pruned = await prune(core, {
+      policy,
+      plan,
+      scan: scanAll,
+      batchRows: maxRows,
+      limit: Infinity,
+      now: this.#now,
+    });
     const events = this.#model.prunable(RETENTION_MS, this.#now, storedEnds);
     const before = this.#model.rows.size;
     for (const id of events) this.#model.delete(id);

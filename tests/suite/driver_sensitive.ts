@@ -39,6 +39,7 @@ export const DRIVER_SENSITIVE = {
     "unknown names",
     "the steps of a prune",
     "pruning after a late failure",
+    "pruning undelivered work",
     "applications that share tables",
   ],
   consuming: ["deduplication", "failure handling", "exact values", "work outside of the database"],

@@ -1,6 +1,7 @@
 import { object } from "@optique/core/constructs";
 import { message, optionName } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
+import { coreOf } from "../../core.ts";
 import { type Pruned, pruneEvents } from "../../operations/remove/prune.ts";
 import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { confirmChange } from "../bulk_change.ts";
@@ -33,7 +34,10 @@ type PruneArguments = InferValue<typeof parser>;
 export const prune: Command = defineCommand("prune", parser, {
   brief: message`Delete events whose retention has ended.`,
   description: message`Deletes expired events and their deliveries in short transactions, as a running relay does \
-automatically. Events with owed deliveries are never deleted. Without APP, ${optionName("--older-than")} is required. \
+automatically. Events with owed deliveries are never deleted. Those with dead or orphaned deliveries are deleted only by \
+${optionName("--older-than")} or a retention that the application sets. Without APP, ${
+    optionName("--older-than")
+  } is required. \
 Runs no receivers. SIGTERM or SIGINT stops it after the current transaction.`,
   footer: exampleFooter(
     ["owed prune ./shop/outbox.ts --dry-run", "count expired events"],
@@ -61,7 +65,8 @@ async function execute({ app, dryRun, yes, json, ...args }: PruneArguments): Pro
       question(found) {
         total = found.events;
         if (found.events + found.deliveries === 0) return null;
-        return `Delete ${sizeOf(found)}, dead ones included, from ${label}?`;
+        const deletesDead = olderThan !== undefined || coreOf(outbox, "prune events").isRetentionSet;
+        return `Delete ${sizeOf(found)}${deletesDead ? ", dead ones included," : ""} from ${label}?`;
       },
       nothing: { events: 0, deliveries: 0 },
       label: "events deleted",

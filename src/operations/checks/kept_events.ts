@@ -49,6 +49,7 @@ async function oldestExpiredEvents(core: Core, policy: PrunePolicy, now: Instant
       arm: "ordinary",
       retentionMs: policy.retentionMs,
       stopping: policy.blockingReceivers,
+      expiringReceivers: policy.expiringReceivers,
       maxEvents: SAMPLE_SIZE,
       maxRows: 1,
     }, now);

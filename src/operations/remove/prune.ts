@@ -13,6 +13,7 @@ import { databaseError, hasSqlState } from "../../storage/connection/errors.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { CleanupPlan, ERASURE_STEPS, EXPIRY_STEPS } from "./cleanup_plan.ts";
+import { PruneCursors, scanAll, type Scanner } from "./prune_cursors.ts";
 import { type PrunePolicy, readPrunePolicy } from "./prune_policy.ts";
 import { RemovedEventSweeper } from "./removed_events.ts";
 
@@ -22,6 +23,7 @@ const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "
 const MAX_BATCH_EVENTS = 500;
 /** A batch size at which every delivery of an event is counted. */
 const ALL_ROWS = 2 ** 31 - 1;
+const END_OF_SCAN = { next: null, hasDeleted: false } as const;
 
 /** What {@linkcode pruneEvents} deleted. */
 export interface Pruned {
@@ -40,8 +42,8 @@ export interface PruneProgress extends Progress {
 /** Options of {@linkcode pruneEvents}. */
 export interface PruneEventsOptions {
   /**
-   * Overrides the `retention` setting. Does not shorten an event's own retention. It shortens another application's
-   * only if this outbox declares no events.
+   * Overrides the `retention` setting, and like it also deletes dead and orphaned deliveries. Does not shorten an
+   * event's own retention. It shortens another application's only if this outbox declares no events.
    */
   readonly olderThan?: Duration;
   /** The reference time, for tests. Default: the database's clock. */
@@ -63,9 +65,13 @@ export interface PruneEventsOptions {
 /**
  * Deletes expired events and their deliveries. An event expires by its declared retention: `"succeeded"` once all
  * deliveries succeed, `"settled"` once none is owed, or a duration. Other events use the `retention` setting. Events
- * with owed deliveries are never deleted. After a delivery becomes dead or orphaned, or is dismissed, an event that
- * expires by age stays for seven days, or for its retention if that is shorter. Another application's events on the
- * same tables keep that application's retention. Idle relays prune automatically; see the `prune` setting.
+ * with owed deliveries are never deleted. Those with dead or orphaned ones are deleted only by a retention that you
+ * have set, or by `olderThan`. After a delivery becomes dead or orphaned, or is dismissed, an event that expires by age
+ * stays for at least seven days, or for its retention if that is shorter. Another application's events on the same
+ * tables keep that application's retention. Idle relays prune automatically; see the `prune` setting.
+ *
+ * Without `olderThan`, a call rechecks about 10,000 of the events that earlier prunes had to keep, and the next call
+ * continues there. If there are more, it can therefore delete fewer events than a dry run counts.
  *
  * Each batch commits separately. A partly deleted event cannot be replayed, and the next prune finishes it even if
  * retention has changed. Each receiver's last success time is preserved. It also finishes erasures and, unless `limit`
@@ -97,7 +103,7 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   requireCanChange(core, options, "prune events");
   const { operations } = core.storage;
   const { record, confirmed } = scopeOf(isSupported(operations.pruneCandidates) ? options : {});
-  const policy = await readPrunePolicy(core, olderThanMs).catch((error) => {
+  const { policy, declarations } = await readPrunePolicy(core, olderThanMs).catch((error) => {
     // Postgres' `statement_timeout` gives the same error here as in the prune's other statements.
     if (!hasSqlState(error, "57014")) throw error;
     throw databaseError("prune events", core.storage.address, error, { cause: "serverTimeout", code: "57014" });
@@ -105,9 +111,12 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   // Erasures go by the clock whatever `now` says, so a search as of that time could miss them.
   const steps = [...now === undefined ? ERASURE_STEPS : [], ...EXPIRY_STEPS, "cancelStranded" as const];
   const plan = new CleanupPlan(core, steps, { retentionMs: policy.retentionMs, now });
+  const isRoutine = olderThan === undefined && !dryRun && !confirmed;
+  await using cursors = isRoutine ? new PruneCursors(core, declarations) : undefined;
   const request: CheckedPrune = {
     policy,
     plan,
+    scan: cursors?.scan ?? scanAll,
     batchRows: batchRows ?? core.settings.pruneBatchRows,
     limit: limit ?? Infinity,
     now,
@@ -130,21 +139,23 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
 /** Does a relay's cleanup after deleted events in full. Returns the number of deliveries deleted. */
 async function sweepDeletedEvents(
   sweeper: RemovedEventSweeper,
-  { policy, plan, now, signal }: CheckedPrune,
+  { policy, plan, scan, now, signal }: CheckedPrune,
   dryRun: boolean,
 ): Promise<number> {
   let total = 0;
-  for (let hasMore = true; hasMore; signal?.throwIfAborted()) {
-    const page = await sweeper.prune(plan, policy, { now, dryRun });
-    total += page.deliveries;
-    hasMore = page.hasMore;
-  }
+  await scan("stranded", async (after) => {
+    const { deliveries, next } = await sweeper.prune(plan, policy, { now, dryRun, after: after || null });
+    total += deliveries;
+    signal?.throwIfAborted();
+    return { next, hasDeleted: deliveries > 0 };
+  });
   while (!dryRun && (await sweeper.unblockKeys(plan)).hasMore) signal?.throwIfAborted();
   return total;
 }
 
 async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned> {
-  const { policy: { retentionMs, longerMs, blockingReceivers }, limit, now = core.clock.now() } = request;
+  const { policy: { retentionMs, longerMs, blockingReceivers, expiringReceivers }, limit, now = core.clock.now() } =
+    request;
   // The storage counts in one statement, but only for a single retention.
   if (longerMs.length > 0) return await previewPrune(core, request, () => {});
   return await core.storage.operations.countPrunable(
@@ -152,6 +163,7 @@ async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned>
     limit < Infinity ? limit : null,
     now,
     blockingReceivers,
+    expiringReceivers,
   );
 }
 
@@ -186,7 +198,7 @@ async function previewPrune(
 }
 
 /** One scan for expired events. */
-type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "only">;
+type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "expiringReceivers" | "only">;
 
 /**
  * The scans of a prune, in order. `ordinary` applies the `retention` setting, and runs once more for each longer one
@@ -199,6 +211,7 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
     ...common,
     arm: "ordinary",
     retentionMs,
+    expiringReceivers: policy.expiringReceivers,
     only(_eventId, eventName = "") {
       const longest = policy.retentionOf(eventName);
       if (longest.retentionMs > retentionMs) warnOfKeptEvents(core, longest.app, eventName);
@@ -220,9 +233,6 @@ function warnOfKeptEvents(core: Core, app: string, event: string): void {
   });
 }
 
-/** Where each scan resumes. */
-export type PruneCursors = Map<string, string>;
-
 /** Validated prune options. */
 export interface CheckedPrune {
   readonly policy: PrunePolicy;
@@ -232,11 +242,8 @@ export interface CheckedPrune {
   readonly now?: Instant | undefined;
   /** Keeps the events for which this returns false. */
   readonly only?: ((eventId: string) => boolean) | undefined;
-  /**
-   * Skips the pages in which earlier prunes deleted nothing, and records further ones. Their events are kept for owed
-   * or dead deliveries. Events that expire later sort after them, and so are still found.
-   */
-  readonly cursors?: PruneCursors | undefined;
+  /** Chooses the pages to read. */
+  readonly scan: Scanner;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((progress: PruneProgress) => void) | undefined;
 }
@@ -247,7 +254,7 @@ export interface CheckedPrune {
  * @throws the signal's reason when it aborts
  */
 export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> {
-  const { policy, plan, batchRows: maxRows, limit, only, cursors, signal, onProgress } = request;
+  const { policy, plan, batchRows: maxRows, limit, only, scan, signal, onProgress } = request;
   const { operations } = core.storage;
   const nowOf = () => request.now ?? core.clock.now();
   let events = 0;
@@ -260,32 +267,30 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
     return deleted;
   };
   for (const pass of passesOf(core, policy)) {
-    const scan = `${pass.arm} ${pass.retentionMs}`;
     const isChosen: PruneRequest["only"] = (id, name) => only?.(id) !== false && pass.only?.(id, name) !== false;
-    let after: string | null = cursors?.get(scan) ?? "";
     // A batch counts the rows of every candidate event, so use fewer candidates when events are large.
     let size = MAX_BATCH_EVENTS;
-    while (after !== null && events < limit) {
+    await scan(`${pass.arm} ${pass.retentionMs}`, async (after) => {
+      if (events >= limit) return END_OF_SCAN;
       signal?.throwIfAborted();
-      if (!await plan.shouldRun(pass.arm)) break;
+      if (!await plan.shouldRun(pass.arm)) return END_OF_SCAN;
       // The signal may have aborted during a search.
       signal?.throwIfAborted();
-      const maxEvents: number = Math.min(size, limit - events);
+      const maxEvents = Math.min(size, limit - events);
       const batch = await operations.prune({ ...pass, maxRows, maxEvents, only: isChosen, after }, nowOf());
-      const deleted = deletes(batch);
-      // Stop if a batch neither deletes nor advances, even if the storage returns a cursor.
-      after = !deleted && batch.next === after ? null : batch.next;
-      if (!deleted && after !== null) cursors?.set(scan, after);
-      size = deleted ? Math.min(MAX_BATCH_EVENTS, 2 * batch.events + 1) : MAX_BATCH_EVENTS;
+      const hasDeleted = deletes(batch);
+      size = hasDeleted ? Math.min(MAX_BATCH_EVENTS, 2 * batch.events + 1) : MAX_BATCH_EVENTS;
       // Finish a partly deleted event before starting another; it now sorts first under `own`. If a concurrent prune
       // has finished it, this deletes another expired event instead.
-      for (let isPartlyDeleted = deleted && batch.events === 0; isPartlyDeleted;) {
+      for (let isPartlyDeleted = hasDeleted && batch.events === 0; isPartlyDeleted;) {
         signal?.throwIfAborted();
         const first = { ...pass, arm: "own", maxRows, maxEvents: 1, only, after: "" } as const;
         const part = await operations.prune(first, nowOf());
         isPartlyDeleted = deletes(part) && part.events === 0;
       }
-    }
+      // Stop if a batch neither deletes nor advances, even if the storage returns a cursor.
+      return !hasDeleted && batch.next === after ? END_OF_SCAN : { next: batch.next, hasDeleted };
+    });
   }
   if (only === undefined) await pruneTargets(core, plan, nowOf(), signal);
   return { events, deliveries };

@@ -39,19 +39,30 @@ export interface PrunePolicy {
   retentionOf(eventName: string): AppRetention;
   /** Receivers whose dead deliveries may block their keys; null for all. */
   readonly blockingReceivers: readonly string[] | null;
+  /** Receivers whose dead and orphaned deliveries expire by the default retention; null for all. */
+  readonly expiringReceivers: readonly string[] | null;
 }
 
 /** Another application's retention, and the events that it applies to. */
 interface OtherRetention extends AppRetention {
   appliesTo(eventName: string): boolean;
+  /** Whether it has set no retention, and has receivers that are not listed here. */
+  readonly keepsUndelivered: boolean;
 }
 
-/** @param olderThanMs replaces this outbox's `retention` setting */
-export async function readPrunePolicy(core: Core, olderThanMs?: number): Promise<PrunePolicy> {
+/**
+ * Returns the policy, and the declarations that it follows from.
+ *
+ * @param olderThanMs replaces this outbox's `retention` setting
+ */
+export async function readPrunePolicy(
+  core: Core,
+  olderThanMs?: number,
+): Promise<{ policy: PrunePolicy; declarations: readonly DeclarationRecord[] }> {
   // One after the other, so that a scheduled prune needs only one connection.
   const declarations = await core.storage.applications.declarations();
   const announcements = await readAnnouncements(core);
-  return prunePolicyOf(core, declarations, announcements, olderThanMs);
+  return { policy: prunePolicyOf(core, declarations, announcements, olderThanMs), declarations };
 }
 
 /** Like `readPrunePolicy`, for a caller that has read the records. */
@@ -73,11 +84,15 @@ export function prunePolicyOf(
   const longestFirst = others.filter((other) => other.retentionMs > retentionMs)
     .sort((a, b) => b.retentionMs - a.retentionMs);
   const own = { app: core.identity.app, retentionMs };
+  // Work that was never done expires only by a retention that its own application has chosen.
+  const isChosen = core.isRetentionSet || olderThanMs !== undefined;
+  const ownReceivers = others.some(({ keepsUndelivered }) => keepsUndelivered) ? core.registry.durableKeys : null;
   return {
     retentionMs,
     longerMs: [...new Set(longestFirst.map((other) => other.retentionMs))].reverse(),
     retentionOf: (eventName) => longestFirst.find((other) => other.appliesTo(eventName)) ?? own,
     blockingReceivers: blockingReceivers(core, declarations, announcements),
+    expiringReceivers: isChosen ? ownReceivers : [],
   };
 }
 
@@ -121,12 +136,14 @@ function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): Oth
       // An event that neither declares may be one that they have retired.
       return relation === "other" || theirEvents.has(eventName);
     };
-    const declared = { app: stored.app, retentionMs: stored.retentionMs, appliesTo };
+    const keepsUndelivered = !stored.isRetentionSet &&
+      stored.receivers.some(({ key }) => !core.registry.receivers.has(key));
+    const declared = { app: stored.app, retentionMs: stored.retentionMs, appliesTo, keepsUndelivered };
     if (relation === "alias" || !keepsEventsFrom(stored, own)) return [declared];
     // It may prune from a scheduler. If two such applications kept the events that they share, neither would delete
     // them.
     const isOnlyTheirs = (name: string): boolean => theirEvents.has(name) && !core.registry.events.has(name);
-    return [declared, { app: stored.app, retentionMs: Infinity, appliesTo: isOnlyTheirs }];
+    return [declared, { ...declared, retentionMs: Infinity, appliesTo: isOnlyTheirs }];
   });
 }
 
@@ -140,10 +157,8 @@ function relationOf(
   own: Profile & { readonly app: string },
   all: readonly StoredProfile[],
 ): Relation {
-  if (stored.app === own.app) {
-    // Unrelated applications may both have the default name. That counts only if the other has set a retention.
-    return own.app === DEFAULT_APP && stored.isRetentionSet && !overlaps(stored, own) ? "other" : "own";
-  }
+  // Unrelated applications may both have the default name.
+  if (stored.app === own.app) return own.app === DEFAULT_APP && !overlaps(stored, own) ? "other" : "own";
   // This application, before it was given a name. Overriding a choice needs stronger evidence.
   const hasChosenWhatToKeep = stored.isRetentionSet || keepsEventsFrom(stored, own);
   const isSuccessor = hasChosenWhatToKeep ? own.isRetentionSet && isPartOf(stored, own) : overlaps(stored, own);
@@ -165,7 +180,12 @@ function unknownRetentions(
 ): OtherRetention[] {
   return [...foreignReceivers(announcements, identity.app)]
     .filter(([key, app]) => !registry.receivers.has(key) && !profiles.some((profile) => profile.app === app))
-    .map(([, app]) => ({ app, retentionMs: Infinity, appliesTo: (eventName) => !registry.events.has(eventName) }));
+    .map(([, app]) => ({
+      app,
+      retentionMs: Infinity,
+      appliesTo: (eventName) => !registry.events.has(eventName),
+      keepsUndelivered: true,
+    }));
 }
 
 /** A receiver that is not listed here counts as blocking, unless all who have declared it let its keys continue. */

@@ -8,6 +8,12 @@ import { BATCH_ROWS } from "../shared/filters.ts";
 
 const log = logger(["relay"]);
 
+interface PruneStrandedOptions {
+  readonly now?: Instant | undefined;
+  readonly dryRun?: boolean;
+  readonly after?: string | null;
+}
+
 /** Cleans up after events that were erased or deleted by hand. Each search continues where the last call stopped. */
 export class RemovedEventSweeper {
   readonly #core: ErasureHost;
@@ -91,20 +97,20 @@ export class RemovedEventSweeper {
 
   /**
    * Deletes or counts a page of the deliveries that have no event and ended longer ago than any application keeps
-   * events.
+   * events. The page follows `after`, by default where the last call stopped.
    */
   async prune(
     plan: CleanupPlan,
     policy: PrunePolicy,
-    { now = this.#core.clock.now(), dryRun = false }: { now?: Instant | undefined; dryRun?: boolean } = {},
-  ): Promise<{ deliveries: number; hasMore: boolean }> {
+    { now = this.#core.clock.now(), dryRun = false, after = this.#pruneCursor }: PruneStrandedOptions = {},
+  ): Promise<{ deliveries: number; next: string | null }> {
     const retentionMs = policy.longerMs.findLast(Number.isFinite) ?? policy.retentionMs;
     const below = firstRetainedId(retentionMs, now);
-    const request = { retentionMs, below, after: this.#pruneCursor, dryRun };
+    const request = { retentionMs, below, after, dryRun };
     const erasure = await plan.shouldRun("pruneStranded") ? await this.#ifSeesAllEvents() : undefined;
     const { deliveries = 0, next = null } = await erasure?.pruneStranded(request, now) ?? {};
     this.#pruneCursor = next;
-    return { deliveries, hasMore: next !== null };
+    return { deliveries, next };
   }
 
   /**

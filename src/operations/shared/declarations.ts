@@ -144,14 +144,20 @@ function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
   return pairs.length > 0 ? pairs : events;
 }
 
+/** The name of the rows that describe this process, among those of its `app`. */
+export function profileNameOf(declarant: Declarant): string {
+  if (declarant.identity.app !== DEFAULT_APP) return "";
+  // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
+  const [firstSubscription = ""] = subscriptionsOf(profileOf(declarant));
+  return createHash("sha256").update(firstSubscription).digest("hex");
+}
+
 /** The rows that a process writes when it acts in a role. */
 export function declarationsOf(declarant: Declarant, role: Role): Declaration[] {
-  const { registry, identity, settings } = declarant;
+  const { registry, settings } = declarant;
   const profile = profileOf(declarant);
-  const [firstSubscription] = subscriptionsOf(profile);
-  if (firstSubscription === undefined) return [];
-  // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
-  const name = identity.app === DEFAULT_APP ? createHash("sha256").update(firstSubscription).digest("hex") : "";
+  if (subscriptionsOf(profile).length === 0) return [];
+  const name = profileNameOf(declarant);
   const runHere = registry.durableKeys.filter((key) =>
     role === "delivers" || registry.receivers.get(key)!.policy.eager
   );

@@ -132,6 +132,11 @@ export interface PruneRequest {
    * every ordered receiver, for callers that do not know which ones block.
    */
   readonly stopping: readonly string[] | null;
+  /**
+   * The receivers whose dead and orphaned deliveries the `ordinary` rule may delete. An event with one of any other
+   * receiver is kept. Default null: all.
+   */
+  readonly expiringReceivers?: readonly string[] | null | undefined;
   /** Keeps the events for which this returns false. */
   readonly only?: ((eventId: string, eventName?: string) => boolean) | undefined;
   /** The previous batch's `next`. Default: start at the oldest event. */
@@ -353,6 +358,7 @@ export interface StorageOperations {
     limit: number | null,
     now?: Instant,
     stopping?: PruneRequest["stopping"],
+    expiringReceivers?: PruneRequest["expiringReceivers"],
   ): Promise<Prunable>;
   /**
    * Returns each receiver's latest success, even if it was since pruned or replayed. The cost does not depend on the

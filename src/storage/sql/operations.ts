@@ -220,12 +220,14 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     limit: number | null,
     now?: Instant,
     stopping: PruneRequest["stopping"] = [],
+    expiringReceivers?: PruneRequest["expiringReceivers"],
   ): Promise<Prunable> {
     const [counts] = await this.#runner.on("count events to prune").run("countPrunable", {
       now,
       retentionMs,
       maxEvents: limit,
       blockingReceivers: stopping,
+      expiringReceivers,
     });
     return counts!;
   }

@@ -17,9 +17,9 @@ import type { Now } from "./backend_queries/query.ts";
 export const PARTLY_PRUNED_SECONDS = -10_000_000_000;
 
 /**
- * How long an event stays after one of its deliveries became dead or orphaned, unless its retention is shorter.
- * Retention counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has seen it. A
- * dismissal starts this time again, so that it can be undone.
+ * The least time that an event stays after one of its deliveries became dead or orphaned, unless its retention is
+ * shorter. Retention counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has
+ * seen it. A dismissal starts this time again, so that it can be undone.
  */
 export const REPAIR_SECONDS = 7 * 86_400;
 
@@ -71,8 +71,8 @@ export function choose(
 }
 
 /** The settings by which a batch finds events, and checks them again before it deletes them. */
-export function pruneSettingsOf({ retentionMs, stopping }: PruneRequest, now: Now): PruneSettings {
-  return { now, retentionMs, blockingReceivers: stopping };
+export function pruneSettingsOf({ retentionMs, stopping, expiringReceivers }: PruneRequest, now: Now): PruneSettings {
+  return { now, retentionMs, blockingReceivers: stopping, expiringReceivers };
 }
 
 /** Builds one variant of a statement for each retention rule. */

@@ -149,6 +149,7 @@ for (const { version, url } of postgresUrls()) {
       const works: Promise<void>[] = [];
       let rowsGone = 0;
       const pruned = await pruneEvents(createOutbox({ storage, receivers: [] }), {
+        olderThan: { days: 90 },
         batchRows: 5_000,
         onProgress: ({ done, deliveries }) => {
           batches.push(done + deliveries - rowsGone);
@@ -232,7 +233,8 @@ for (const { version, url } of postgresUrls()) {
     }
 
     const readsOf = async (call: StorageCall) => reads(await dryRun(given.place.url, given.place.schema, call));
-    const readsOfSearch = (arm: PruneArm) => readsOf(({ operations }) => operations.pruneCandidates(request(arm)));
+    const readsOfSearch = (arm: PruneArm) =>
+      readsOf(({ operations }) => operations.pruneCandidates(request(arm, { expiringReceivers: [] })));
 
     /** What each statement reads that locks or deletes these events, which have two deliveries each. */
     async function readsOfBatch(ids: readonly string[], maxRows: number): Promise<[key: string, rows: number][]> {
@@ -255,6 +257,7 @@ for (const { version, url } of postgresUrls()) {
         assert.deepEqual(readsOfEvents, ["Index Only Scan events_pkey", "Index Scan events_pkey"]);
         assert.ok(ordinary.get("Index Scan events_pkey")! <= 500, "Only the candidates' names are looked up");
         assert.ok(ordinary.get("Index Only Scan events_pkey")! < 51_000);
+        assert.deepEqual([...ordinary.keys()].filter((key) => /deliveries_(?!event)/.test(key)), []);
         const own = await readsOfSearch("own");
         const policy = await readsOfSearch("succeeded");
         assert.equal([...own].find(([key]) => key.endsWith("events_own_retention"))?.[1], 300);

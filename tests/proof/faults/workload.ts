@@ -230,7 +230,8 @@ export class Workload {
 
   /** Prunes everything eligible, in batches small enough to split one event's rows. */
   async prune(): Promise<void> {
-    await pruneEvents(this.outbox, { now: new Date(Date.now() + 100 * 86_400_000), batchRows: 4 });
+    const now = new Date(Date.now() + 100 * 86_400_000);
+    await pruneEvents(this.outbox, { now, olderThan: { days: 90 }, batchRows: 4 });
   }
 }
 

@@ -14,6 +14,12 @@ const cases = (methods: string) => `with pg ${methods} `;
 export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, OUTBOX, [
     [
+      "Postgres: the default retention keeps dead deliveries",
+      "undelivered.status in ('dead', 'orphaned')",
+      "false",
+      "pruning undelivered work",
+    ],
+    [
       "Postgres: pruning keeps a dead row that blocks its key",
       " and not ${blocksKey(owed, eventId, settings.blockingReceivers)}",
       "",

@@ -287,7 +287,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
         assert.deepEqual(booked, [2, 1]);
       });
 
-      it("prunes another application's events by the retention and ordering that it declared", async () => {
+      it("prunes another application's events by the retention that it declared", async () => {
         await using database = await releasedDatabase(release, backend);
         await using outbox = app.offers(openStorage(backend, database.url));
         await outbox.storage.migrate();
@@ -296,8 +296,8 @@ export function describeStoredData(release: Release, backend: Backend): void {
           return (await outbox.storage.findDeliveries({ receiverKey: "controlled.book" })).map(({ status }) => status);
         };
         assert.deepEqual(await remainingAt("2060-01-01"), ["cancelled", "dead"]);
-        // Without the declarations, the retention would be unknown, and the dead delivery might block its key.
-        assert.deepEqual(await remainingAt("2099-01-01"), []);
+        // Without the declarations, the retention would be unknown.
+        assert.deepEqual(await remainingAt("2099-01-01"), ["dead"]);
       });
     }
 

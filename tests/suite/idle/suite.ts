@@ -17,6 +17,7 @@ import {
   requeueDead,
   RetryAfter,
   runConsumer,
+  type Settings,
 } from "../../../mod.ts";
 import { PROBED_ROWS } from "../../../src/storage/sql/cleanup.ts";
 import { inProcessBroker } from "../../../src/testing/in_process_broker.ts";
@@ -56,12 +57,17 @@ async function fireFor(outbox: Outbox, all: readonly User[], type: typeof Starte
 }
 
 /** The deliveries of user 0 die. */
-function reminding(given: Given, options: ReceiverOptions<User> = {}, type: typeof Started = Started): Outbox {
+function reminding(
+  given: Given,
+  options: ReceiverOptions<User> = {},
+  type: typeof Started = Started,
+  settings: Settings = {},
+): Outbox {
   const due = ({ inMinutes }: User): Date => new Date(given.clock.date.getTime() + inMinutes * 60_000);
   const remind = ({ id }: User): void => {
     if (id === 0) throw new PermanentFailure("no such user");
   };
-  return given.outbox([receiver(type, "remind", remind, { due, ...options })]);
+  return given.outbox([receiver(type, "remind", remind, { due, ...options })], settings);
 }
 
 async function storedEvents({ storage }: Outbox): Promise<number> {
@@ -136,15 +142,28 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       assertNoGrowth(few, await relayReads(given, outbox));
     });
 
+    test("does not grow with dead deliveries that have outlived the default retention", async (given) => {
+      const outbox = reminding(given);
+      const readsAfter = async (deaths: number): Promise<number> => {
+        await fireFor(outbox, Array(deaths).fill({ id: 0, inMinutes: 0 }));
+        await deliverPending(outbox, { batchSize: 1000 });
+        given.clock.advance({ days: 100 });
+        return await relayReads(given, outbox);
+      };
+      assertNoGrowth(await readsAfter(3 * PRUNE_PAGE - 1), await readsAfter(2 * PRUNE_PAGE));
+      assert.equal(await storedEvents(outbox), 5 * PRUNE_PAGE - 1);
+    });
+
     for (const [rule, type] of [["its own", Brief], ["the default", Started]] as const) {
       test(`prunes an event as soon as ${rule} retention ends, behind pages of kept events`, async (given) => {
-        const other = reminding(given, {}, type);
+        const settings = { retention: { minutes: 10 } };
+        const other = reminding(given, {}, type, settings);
         await fireFor(other, users(1, 3 * PRUNE_PAGE, LATER), type);
         await given.pass(1);
         await fireFor(other, users(1, 1, 0), type);
         await deliverPending(other);
         const unrelated = receiver(Transient, "unrelated", () => {});
-        await using _relay = await startRelay(given.outbox([unrelated], { retention: { minutes: 10 } }));
+        await using _relay = await startRelay(given.outbox([unrelated], settings));
         await given.pass(11);
         assert.equal(await storedEvents(other), 3 * PRUNE_PAGE);
       });

@@ -48,6 +48,7 @@ import { lateFailureCases } from "./maintenance/late_failures.ts";
 import { missedAdviceCases } from "./maintenance/missed_advice.ts";
 import { missedEventCases } from "./maintenance/missed_events.ts";
 import { sharedTableCases } from "./maintenance/shared_tables.ts";
+import { undeliveredCases } from "./maintenance/undelivered.ts";
 import { orphanCases } from "./maintenance/orphans.ts";
 import { outcomeCases } from "./delivery/outcomes.ts";
 import { rerunCases } from "./retry/reruns.ts";
@@ -239,6 +240,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   pruneEvents: pruneCases,
   "the steps of a prune": pruneStepCases,
   "pruning after a late failure": lateFailureCases,
+  "pruning undelivered work": undeliveredCases,
   "missed events": missedEventCases,
   "advice on missed events": missedAdviceCases,
   "applications that share tables": sharedTableCases,

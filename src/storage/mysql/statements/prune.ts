@@ -173,15 +173,17 @@ export function scanOf(
  * Whether an event's deliveries allow a retention rule to delete it. A dead delivery that blocks its ordering key is
  * kept, because deleting it would let the key's later ones run. So is one that became dead, orphaned or dismissed
  * (which sets `passed_at`) too recently; see `REPAIR_SECONDS`. That does not apply to an erased or partly pruned event,
- * whose retention is negative.
+ * whose retention is negative. The default retention deletes dead and orphaned deliveries only of `expiringReceivers`.
  */
 function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
-  const { now, retentionMs, blockingReceivers } = settings;
+  const { now, retentionMs, blockingReceivers, expiringReceivers } = settings;
   const event = raw(alias);
   const blocksKey = escapedSql`delivery.order_phase = 'blocking'
     and ${when(blockingReceivers, (receiverKeys) => escapedSql`delivery.receiver_key in (${receiverKeys})`)}`;
   const retention = escapedSql`coalesce(${event}.retention_seconds * 1000000, ${micros(retentionMs)})`;
-  const awaitsRepair = escapedSql`(delivery.status in ('dead', 'orphaned') or delivery.passed_at is not null)
+  const isUndelivered = raw("delivery.status in ('dead', 'orphaned')");
+  const expires = when(expiringReceivers, (receiverKeys) => escapedSql`delivery.receiver_key in (${receiverKeys})`);
+  const awaitsRepair = escapedSql`(${isUndelivered} or delivery.passed_at is not null)
     and ${isIntact(alias)}
     and ${clock(now)} - delivery.completed_at < least(${REPAIR_SECONDS} * 1000000, ${retention})`;
   const isUnsettled = escapedSql`delivery.completed_at is null or ${blocksKey}`;
@@ -189,7 +191,7 @@ function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings
     succeeded: escapedSql`delivery.status <> 'succeeded'`,
     settled: isUnsettled,
     own: escapedSql`${isUnsettled} or ${awaitsRepair}`,
-    ordinary: escapedSql`${isUnsettled} or ${awaitsRepair}`,
+    ordinary: escapedSql`${isUnsettled} or ${awaitsRepair} or ${isUndelivered} and (${expires}) is not true`,
   }[rule];
   return escapedSql`(
     select 1

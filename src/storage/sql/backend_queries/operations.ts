@@ -42,6 +42,8 @@ export interface PruneSettings {
   retentionMs: number;
   /** The receivers whose dead deliveries block their keys, and so must be kept. Null means every ordered receiver. */
   blockingReceivers: Optional<List>;
+  /** The receivers whose dead and orphaned deliveries expire by the default retention. Null means all. */
+  expiringReceivers: Optional<List>;
 }
 
 /** The query of `Backend.stepsWithWork`. */

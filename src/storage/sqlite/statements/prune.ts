@@ -22,7 +22,12 @@ import { ON_CONFLICT_KEEP_LATEST } from "./successes.ts";
 import type { Tables } from "./tables.ts";
 
 /** The parameters for `PruneSettings`. */
-const SETTINGS = { now: parameter.clock, retentionMs: parameter.duration, blockingReceivers: optional(parameter.list) };
+const SETTINGS = {
+  now: parameter.clock,
+  retentionMs: parameter.duration,
+  blockingReceivers: optional(parameter.list),
+  expiringReceivers: optional(parameter.list),
+};
 
 const MIN_INTEGER = "-9223372036854775808";
 

@@ -171,17 +171,17 @@ export const orderedCases: Cases = {
   "pruning keeps a dead delivery that blocks its key": async (given) => {
     const ran: string[] = [];
     const outbox = await aBlockedKey(given, ran);
-    const now = later({ hours: 2400 });
+    const expired = { now: later({ hours: 2400 }), olderThan: { days: 90 } };
     // An operator's outbox has no receivers, so it must assume that any ordered receiver can block.
     for (const by of [outbox, given.outbox([])]) {
-      assert.deepEqual(await pruneEvents(by, { now, dryRun: true }), { events: 1, deliveries: 1 });
+      assert.deepEqual(await pruneEvents(by, { ...expired, dryRun: true }), { events: 1, deliveries: 1 });
     }
-    assert.deepEqual(await pruneEvents(outbox, { now }), { events: 1, deliveries: 1 });
-    assert.deepEqual(await pruneEvents(given.outbox([]), { now }), { events: 0, deliveries: 0 });
+    assert.deepEqual(await pruneEvents(outbox, expired), { events: 1, deliveries: 1 });
+    assert.deepEqual(await pruneEvents(given.outbox([]), expired), { events: 0, deliveries: 0 });
     assert.deepEqual(await deliverPending(outbox), {});
     assert.deepEqual(await unblockKey(outbox, "walk", "a"), { passed: 1 });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
-    assert.deepEqual(await pruneEvents(outbox, { now }), { events: 3, deliveries: 3 });
+    assert.deepEqual(await pruneEvents(outbox, expired), { events: 3, deliveries: 3 });
   },
 
   "concurrent prunes of a partly deleted event keep the key blocked": async (given) => {

@@ -18,6 +18,7 @@ import type { Cases, Given } from "../given.ts";
 
 const NOTHING = { events: 0, deliveries: 0 };
 const ONE = { events: 1, deliveries: 1 };
+const RETAINED = { retention: { days: 90 } };
 
 /** An outbox whose only delivery became due just now, 335 days after its event. Its handler always fails. */
 async function reminderDue(given: Given, retention?: Retention, settings: Settings = {}) {
@@ -41,10 +42,10 @@ async function reminderDue(given: Given, retention?: Retention, settings: Settin
 export const lateFailureCases: Cases = {
   ...Object.fromEntries(
     ([
-      ["seven days under the default retention", undefined, {}, 7],
+      ["seven days under the retention setting", undefined, RETAINED, 7],
       ["seven days under its event's own retention", { days: 30 }, { retention: { days: 1 } }, 7],
-      ["seven days if its event is kept until it succeeds", "succeeded", {}, 7],
-      ["a shorter default retention", undefined, { retention: { days: 2 } }, 2],
+      ["seven days if its event is kept until it succeeds", "succeeded", RETAINED, 7],
+      ["a shorter retention setting", undefined, { retention: { days: 2 } }, 2],
       ["its event's shorter retention", { days: 3 }, {}, 3],
     ] as const).map(([title, retention, settings, days]) => [
       `a delivery that dies late stays for ${title}`,
@@ -59,7 +60,7 @@ export const lateFailureCases: Cases = {
   ),
 
   "a delivery that is orphaned late stays for seven days": async (given) => {
-    const { clock, pruneAfter } = await reminderDue(given);
+    const { clock, pruneAfter } = await reminderDue(given, undefined, RETAINED);
     const without = clocked(given, []);
     without.clock.advance({ milliseconds: clock.date.getTime() - without.clock.date.getTime() + 1 });
     assert.deepEqual(await drainOutbox(without.outbox), { orphaned: 1 });

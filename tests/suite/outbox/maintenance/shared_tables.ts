@@ -81,7 +81,7 @@ async function deadInOrder(given: Given, onDead: "block" | "continue") {
     throw new PermanentFailure("needs a person");
   }, { ordered: true, onDead });
   const full = await ran(given, [mail, ledger], {}, Moved(null));
-  const lacking = await ran(given, [mail], {});
+  const lacking = await ran(given, [mail], app(undefined, 90));
   return { full, lacking };
 }
 
@@ -253,9 +253,16 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(given.logs.problems(), []);
   },
 
-  "an unnamed worker prunes for another that has turned pruning off": async (given) => {
+  "an unnamed application keeps its events from another unnamed one if it has turned pruning off": async (given) => {
     await ran(given, [on(Paid, "ledger")], { settings: { prune: false } }, Paid(null));
-    assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")]), 91), []);
+    assert.deepEqual(await leftAfter(given, given.outbox([on(Placed, "receipt")]), 91), ["invoice.paid"]);
+  },
+
+  "an unnamed application keeps the default retention against another unnamed one's": async (given) => {
+    await ran(given, [on(Paid, "ledger")], {}, Paid(null));
+    const shop = await ran(given, [on(Placed, "receipt")], app(undefined, 1), Placed(null));
+    assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, shop, 91), []);
   },
 
   "workers that divide a web process's receivers count as one application": async (given) => {

@@ -59,7 +59,13 @@ const long: Readonly<Record<string, Long>> = {
   "a prune": {
     begin: dead,
     run: (outbox, options) =>
-      pruneEvents(outbox, { now: later({ hours: 24 * 91 }), batchRows: 1000, limit: 1100, ...options }),
+      pruneEvents(outbox, {
+        now: later({ hours: 24 * 91 }),
+        olderThan: { days: 90 },
+        batchRows: 1000,
+        limit: 1100,
+        ...options,
+      }),
     done: async (given) => 1100 - (await given.events()).length,
   },
 };

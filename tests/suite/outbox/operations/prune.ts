@@ -85,7 +85,7 @@ export const pruneCases: Cases = {
     assert.equal((await pruneEvents(outbox, { now: inDays(366), olderThan: { days: 30_000 } })).events, 1);
   },
 
-  "a dead delivery makes a delete-on-success event use the default retention": async (
+  "a dead delivery makes a delete-on-success event use the retention setting": async (
     given,
   ) => {
     const outbox = given.outbox([
@@ -93,7 +93,7 @@ export const pruneCases: Cases = {
       receiver(Consumed, "broken", () => {
         throw new Error("no luck");
       }, { maxAttempts: 1 }),
-    ]);
+    ], { settings: { retention: { days: 90 } } });
     await given.fire(outbox, Consumed(null));
     await deliverPending(outbox);
     assert.equal((await pruneEvents(outbox, { now: inDays(89) })).events, 0);

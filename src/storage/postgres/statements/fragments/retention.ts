@@ -14,6 +14,7 @@ export interface RetentionSql {
 /** The SQL of `PruneSettings`. */
 export interface PruneSql extends RetentionSql {
   readonly blockingReceivers: string;
+  readonly expiringReceivers: string;
 }
 
 /** When an event's own retention ends, in microseconds. Must match the expression of `events_own_retention`. */
@@ -72,7 +73,26 @@ function smallestUuidAt(time: string): string {
 export function isPrunable(owed: string, rule: PruneArm, eventId: string, settings: PruneSql): string {
   if (rule === "succeeded") return hasOnlySuccesses(owed, eventId);
   const isSettled = `${hasNothingOwed(owed, eventId)} and not ${blocksKey(owed, eventId, settings.blockingReceivers)}`;
-  return rule === "settled" ? isSettled : `${isSettled} and not ${awaitsRepair(owed, eventId, settings)}`;
+  if (rule === "settled") return isSettled;
+  const hasHadTime = `${isSettled} and not ${awaitsRepair(owed, eventId, settings)}`;
+  if (rule === "own") return hasHadTime;
+  return `not ${keepsUndelivered(owed, eventId, settings.expiringReceivers)} and ${hasHadTime}`;
+}
+
+/**
+ * Whether an event has a dead or orphaned delivery that must stay until someone requeues or dismisses it.
+ *
+ * @param expiringReceivers a JSON list of the receivers whose deliveries need not, or null for all
+ */
+function keepsUndelivered(owed: string, eventId: string, expiringReceivers: string): string {
+  return `exists (
+    select from ${owed}.deliveries undelivered
+    where undelivered.event_id = ${eventId}
+      and undelivered.status in ('dead', 'orphaned')
+      and ${expiringReceivers} is not null
+      and undelivered.receiver_key <> all(array(select json_array_elements_text(${expiringReceivers})))
+    offset 0
+  )`;
 }
 
 /**

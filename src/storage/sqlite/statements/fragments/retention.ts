@@ -10,6 +10,7 @@ export interface PruneSql {
   readonly now: string;
   readonly retentionMs: string;
   readonly blockingReceivers: string;
+  readonly expiringReceivers: string;
 }
 
 /** The part of `PruneSql` that decides whether a retention has ended. */
@@ -52,7 +53,25 @@ export function isPrunable(tables: Tables, rule: PruneArm, eventId: string, sett
   if (rule === "succeeded") return hasOnlySuccesses(tables, eventId);
   const isSettled = `${hasNothingOwed(tables, eventId)}
     and not ${blocksKey(tables, eventId, settings.blockingReceivers)}`;
-  return rule === "settled" ? isSettled : `${isSettled} and not ${awaitsRepair(tables, eventId, settings)}`;
+  if (rule === "settled") return isSettled;
+  const hasHadTime = `${isSettled} and not ${awaitsRepair(tables, eventId, settings)}`;
+  if (rule === "own") return hasHadTime;
+  return `not ${keepsUndelivered(tables, eventId, settings.expiringReceivers)} and ${hasHadTime}`;
+}
+
+/**
+ * Whether an event has a dead or orphaned delivery that must stay until someone requeues or dismisses it.
+ *
+ * @param expiringReceivers a JSON list of the receivers whose deliveries need not, or null for all
+ */
+function keepsUndelivered(tables: Tables, eventId: string, expiringReceivers: string): string {
+  return `exists (
+    select 1 from ${tables.deliveries} undelivered indexed by ${tables.eventIndex}
+    where undelivered.event_id = ${eventId}
+      and undelivered.status in ('dead', 'orphaned')
+      and ${expiringReceivers} is not null
+      and undelivered.receiver_key not in (select receiver.value from json_each(${expiringReceivers}) receiver)
+  )`;
 }
 
 /**
