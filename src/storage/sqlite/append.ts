@@ -25,7 +25,15 @@ export async function append(
   if (events.length === 0) return { duplicates: new Map() };
   // A synchronous transaction commits at the first `await`, which would be too early to undo a failure.
   if (tx.isSynchronous) return appendSync(sql, tx, events, deliveries, now);
-  const inserts = insertsOf(sql, events, deliveries, now);
+  return await tx.beforeCommit(insertOrUndo(sql, tx, events, insertsOf(sql, events, deliveries, now)));
+}
+
+async function insertOrUndo(
+  sql: Statements,
+  tx: SqliteTransaction<unknown>,
+  events: readonly NewEvent[],
+  inserts: readonly Statement[],
+): Promise<Appended> {
   try {
     return appendedBy(sql, events, await tx.run(inserts));
   } catch (error) {

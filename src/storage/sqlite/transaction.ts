@@ -107,6 +107,12 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
     return await this.#open.change(statement);
   }
 
+  /** Keeps the application from committing its own transaction in the middle of `writing`, which it returns. */
+  beforeCommit<R>(writing: Promise<R>): Promise<R> {
+    if (this.#root.isForeign) this.#root.open.delayCommit?.(writing);
+    return writing;
+  }
+
   get #open(): OpenTransaction<Tx> {
     const { refusal } = this.state;
     if (refusal !== null) throw new TypeError(refusal);

@@ -14,6 +14,8 @@ const SCHEMA = `
   insert into users values (1);
   insert into sessions values (1)`;
 
+const REFUSAL = /action of table sessions would not run .* "pragma foreign_keys = on"/;
+
 const Placed = event<null>("orders.placed");
 const [{ connect }] = builtinDrivers;
 
@@ -33,6 +35,7 @@ async function open(configure = (_db: DatabaseSync) => {}, options?: object) {
   return {
     outbox,
     db,
+    path: file.path,
     run: (sql: string) => outbox.transaction(({ client }) => void client.exec(sql)),
     sessions: () => db.prepare("select * from sessions").all().length,
     warnings: () => logs.problems("storage"),
@@ -48,15 +51,11 @@ describe("foreign keys on bun:sqlite", () => {
   after(() => reset());
 
   for (const safeIntegers of [false, true]) {
-    it(`stay off, with one warning that names the remedy (safeIntegers: ${safeIntegers})`, async () => {
+    it(`refuse a transaction in which a cascade would not run (safeIntegers: ${safeIntegers})`, async () => {
       await using app = await open(undefined, { safeIntegers });
-      app.db.exec(SCHEMA);
-      await app.run("delete from users");
-      await app.run("create table more (user_id references users)");
-      await app.run("insert into sessions values (99)");
-      assert.equal(app.sessions(), 2);
-      assert.equal(app.warnings().length, 1);
-      assert.match(app.warnings()[0]!, /^warning: foreign keys, such as that of table sessions,.*foreign_keys = on/);
+      await app.run(SCHEMA);
+      for (const _ of [1, 2]) await assert.rejects(app.run("delete from users"), REFUSAL);
+      assert.equal(app.db.prepare("select * from users").all().length, 1);
     });
 
     it(`are enforced without a warning if the factory turns them on (safeIntegers: ${safeIntegers})`, async () => {
@@ -68,15 +67,27 @@ describe("foreign keys on bun:sqlite", () => {
     });
   }
 
-  it("cause a warning when they are created after the first transaction", async () => {
+  for (const action of ["on delete cascade", "on delete set null", "on update set default"]) {
+    it(`refuse the start if a table declares ${action}`, async () => {
+      await using app = await open();
+      app.db.exec(`create table notes (user_id references users); ${SCHEMA.replace("on delete cascade", action)}`);
+      const storage = sqliteStorage(() => connect(app.path));
+      await assert.rejects(storage.migrate(), REFUSAL);
+      await storage.close();
+    });
+  }
+
+  it("stay off, with one warning, if none has an action", async () => {
     await using app = await open();
-    await app.run(SCHEMA);
-    assert.deepEqual(app.warnings(), []);
-    await app.run("delete from users");
+    app.db.exec(SCHEMA.replace("on delete cascade", ""));
+    await app.run("create table more (user_id references users)");
+    await app.run("insert into sessions values (99)");
+    assert.equal(app.sessions(), 2);
     assert.equal(app.warnings().length, 1);
+    assert.match(app.warnings()[0]!, /^warning: foreign keys, such as that of table sessions,.*foreign_keys = on/);
   });
 
-  it("cause no warning while the application writes only through its own connection", async () => {
+  it("that are created later stop nothing while the application writes only through its own connection", async () => {
     await using app = await open();
     app.db.exec(SCHEMA);
     await app.outbox.transaction((tx) => fire(tx, Placed(null)));

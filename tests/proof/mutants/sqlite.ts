@@ -13,7 +13,13 @@ export const sqliteMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sqlite/drivers/builtin_transaction.ts", "tests/core/storage/builtin_sqlite.test.ts", [
     ["built-in SQLite: statements end with their transaction", "this.#guard(result, state)", "result", "kept from"],
     ["built-in SQLite: nothing runs after a rollback", "if (!this.isOpen) throw transactionEnded();", "", "rolls back"],
-    ["built-in SQLite: a veto blocks later writes", "this.#onRollback?.();", "", "caught veto"],
+  ]),
+  ...mutantsOf("src/storage/sqlite/drivers/refused_transaction.ts", "tests/core/storage/builtin_sqlite.test.ts", [
+    ["built-in SQLite: a veto blocks later writes", 'connection.exec(triggers.join(""));', "", "caught veto"],
+    ["built-in SQLite: a veto fails the commit", "violation.run();", "", "caught veto"],
+  ]),
+  ...mutantsOf("src/storage/sqlite/drivers/libsql_transaction.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
+    ["libSQL driver: a commit waits for an unawaited fire", "if (writes.size > 0)", "if (false)", "did not await"],
   ]),
   ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
     ["SQLite: a failed fire deletes its event", "if (written?.length)", "if (false)", "no event"],

@@ -293,29 +293,58 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       assert.deepEqual(app.stored(), { ...NOTHING, orders: 1 });
     });
 
-    it("rolls the transaction back if it cannot delete that event", async () => {
-      await using app = await given([mail]);
-      app.db.exec(`${refusing("insert on owed_deliveries")}; ${refusing("delete on owed_events")}`);
-      const work = () => {
-        app.db.exec("insert into orders (id) values (1)");
-        assert.throws(() => fireSync(app.outbox, app.db, Placed({ id: 1 })), /refused: insert/);
-      };
-      assert.throws(() => transaction(app.db, work), /no transaction is active/);
-      assert.deepEqual(app.stored(), NOTHING);
-    });
+    const failures = {
+      "it cannot delete that event": `${refusing("insert on owed_deliveries")}; ${refusing("delete on owed_events")}`,
+      "SQLite rolls back during the fire": refusing("insert on owed_deliveries").replace("abort", "rollback"),
+    };
+    for (const [failure, setUp] of Object.entries(failures)) {
+      it(`commits no part of the transaction if ${failure}`, async () => {
+        await using app = await given([mail]);
+        app.db.exec(setUp);
+        const work = () => {
+          app.db.exec("insert into orders (id) values (1)");
+          assert.throws(() => fireSync(app.outbox, app.db, Placed({ id: 1 })), /refused: insert/);
+          assert.throws(() => app.db.exec("insert into orders (id) values (2)"), /a fire failed and undid/);
+        };
+        assert.throws(() => transaction(app.db, work), /FOREIGN KEY constraint failed/);
+        assert.deepEqual(app.stored(), NOTHING);
+        app.db.exec("insert into orders (id) values (3)");
+        assert.equal(app.count("orders"), 1);
+      });
+
+      it(`commits no part of the outbox's own transaction if ${failure}`, async () => {
+        await using app = await given([mail]);
+        app.db.exec(setUp);
+        const work = app.outbox.transaction(({ client }) => {
+          (client as DatabaseSync).exec("insert into orders (id) values (1)");
+          assert.throws(() => fireSync(app.outbox, client, Placed({ id: 1 })), /refused: insert/);
+        });
+        await assert.rejects(work, /it has ended/);
+        assert.deepEqual(app.stored(), NOTHING);
+        await app.outbox.transaction(({ client }) =>
+          (client as DatabaseSync).exec("insert into orders (id) values (2)")
+        );
+        assert.equal(app.count("orders"), 1);
+      });
+    }
 
     it("reports a full disk, and keeps events and deliveries matching", async () => {
       await using app = await given([mail]);
       app.db.exec(`pragma max_page_count = ${Number(app.db.prepare("pragma page_count").get()!.page_count) + 10}`);
       const errors: unknown[] = [];
       for (let id = 0; errors.length < 20; id++) {
-        app.db.exec("begin");
+        const work = () => {
+          try {
+            fireSync(app.outbox, app.db, Placed({ id }), id % 2 === 0 ? {} : { dedupeKey: `${id}` });
+          } catch (error) {
+            errors.push(error);
+          }
+        };
         try {
-          fireSync(app.outbox, app.db, Placed({ id }), id % 2 === 0 ? {} : { dedupeKey: `${id}` });
+          transaction(app.db, work);
         } catch (error) {
-          errors.push(error);
+          assert.match(String(error), /FOREIGN KEY constraint failed/);
         }
-        if (isInTransaction(app.db)) app.db.exec("commit");
       }
       assert.match(String(errors[0]), /free disk space/);
       const { events, deliveries } = app.stored();

@@ -3,10 +3,19 @@ import { writeFileSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
-import { createOutbox, DatabaseUnreachable, drainOutbox, event, fire, withTransactionType } from "@owed/outbox";
+import {
+  createOutbox,
+  DatabaseUnreachable,
+  drainOutbox,
+  event,
+  fire,
+  joinTransaction,
+  withTransactionType,
+} from "@owed/outbox";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { sqliteStorage } from "@owed/outbox/sqlite";
 import { temporaryFile } from "../../support/databases.ts";
+import { turn } from "../../support/wait_for.ts";
 import type { BuiltinDriver } from "./open_builtin_sqlite.ts";
 
 const Placed = event<{ note: string }>("orders.placed");
@@ -88,18 +97,43 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
     assert.deepEqual(notes(app.db), []);
   });
 
-  it("does not autocommit after a caught veto in a joined transaction", async () => {
+  for (const keys of [0, 1]) {
+    for (const way of ["joining", "joinTransaction"]) {
+      it(`commits nothing after a caught veto, with ${way} and foreign_keys = ${keys}`, async () => {
+        await using app = await open(driver);
+        app.db.exec(`pragma foreign_keys = ${keys}`);
+        const prepared = app.db.prepare("insert into notes values ('prepared')");
+        for (const _ of [1, 2]) {
+          app.db.exec("begin immediate");
+          insert(app.db, "before");
+          await assert.rejects(
+            way === "joining"
+              ? app.outbox.joining((join) => fire(join(app.db), Vetoed(null)))
+              : fire(joinTransaction(app.outbox, app.db), Vetoed(null)),
+            /veto/,
+          );
+          assert.throws(() => insert(app.db, "after"), /a fire failed and undid this transaction/);
+          assert.throws(() => prepared.run(), /a fire failed and undid this transaction/);
+          assert.throws(() => app.db.exec("commit"), /FOREIGN KEY constraint failed/);
+          app.db.exec("rollback");
+        }
+        insert(app.db, "next request");
+        assert.deepEqual(await app.outbox.transaction(({ client }) => notes(client)), ["next request"]);
+        assert.equal(app.db.prepare("pragma foreign_keys").get()!.foreign_keys, keys);
+      });
+    }
+  }
+
+  it("joins the application's open transaction ahead of a writer that waits for its lock", async () => {
     await using app = await open(driver);
-    const work = app.outbox.joining(async (join) => {
-      app.db.exec("begin immediate");
-      insert(app.db, "before");
-      await fire(join(app.db), Vetoed(null)).catch(() => {});
-      insert(app.db, "after");
-      app.db.exec("commit");
-    });
-    await assert.rejects(work, /veto/);
-    insert(app.db, "next request");
-    assert.deepEqual(notes(app.db), ["next request"]);
+    await app.outbox.storage.health();
+    app.db.exec("begin immediate");
+    const waiting = app.outbox.transaction((tx) => fire(tx, Placed({ note: "waiting" })));
+    await turn();
+    await app.outbox.joining((join) => fire(join(app.db), Placed({ note: "joined" })));
+    app.db.exec("commit");
+    await waiting;
+    assert.deepEqual(await drainOutbox(app.outbox), { succeeded: 2 });
   });
 
   it("joins only an open transaction on the same file", async () => {

@@ -78,7 +78,9 @@ export class DatabaseOpener<Tx> {
     if (String(Object.values(row ?? {})[0]).toLowerCase() === "wal") return;
     // Unlike a prepared statement, a failed script leaves no unfinished statement on the connection.
     const change = () => client.script("pragma journal_mode = wal");
-    await retryWhileBusy(change, this.#errors.timeoutError("open"), WAL_SWITCH_TIMEOUT_MS).catch(() => {});
+    await retryWhileBusy(change, this.#errors.timeoutError("open"), { timeoutMs: WAL_SWITCH_TIMEOUT_MS }).catch(
+      () => {},
+    );
   }
 
   /**

@@ -143,9 +143,9 @@ export class ClientQueue {
    * Runs a call that cannot be put in a transaction, once the lock is free. It may partly succeed, so is not retried.
    */
   standalone<R>(call: () => Promise<R>): Promise<R> {
-    return this.#enqueue(async () => {
+    return this.#enqueue(async (queue) => {
       // Wait for the lock by taking it and releasing it again.
-      await this.#retry(async () => (await this.#driver.transaction()).close()).catch((error) => {
+      await this.#retry(async () => (await this.#driver.transaction()).close(), queue).catch((error) => {
         // Other errors need not affect the call: a read-only connection still accepts pragmas.
         if (failureCauseOf(error) === "locked") throw error;
       });
@@ -164,12 +164,15 @@ export class ClientQueue {
       this.#retry(() => {
         queue.rests?.onLocking();
         return attempt();
-      })
+      }, queue)
     );
   }
 
-  #retry<R>(attempt: () => Promise<R>): Promise<R> {
-    return retryWhileBusy(attempt, (waitedMs, cause) => this.#timedOut(waitedMs, cause));
+  /** `held` is the queue, for a write. */
+  #retry<R>(attempt: () => Promise<R>, held?: WriteQueue): Promise<R> {
+    // A write inside one of the storage's transactions has not entered the queue, so cannot lend it.
+    const beforeRetry = held && !held.isHeldByCaller ? () => held.lend() : undefined;
+    return retryWhileBusy(attempt, (waitedMs, cause) => this.#timedOut(waitedMs, cause), { beforeRetry });
   }
 
   async #enqueue<R>(work: (queue: WriteQueue) => Promise<R>): Promise<R> {

@@ -8,6 +8,15 @@ const FIRST_WAIT_MS = 1;
 /** With its jitter, this must stay below the shortest rest of `LockRests`. */
 const LONGEST_WAIT_MS = 25;
 
+/** Options of {@linkcode retryWhileBusy}. */
+interface RetryOptions {
+  readonly timeoutMs?: number;
+  /** When the wait began, by `realTimers`. Default: now. */
+  readonly began?: number | undefined;
+  /** Awaited before each further attempt. */
+  readonly beforeRetry?: (() => Promise<void>) | undefined;
+}
+
 /**
  * Retries `work` with jittered backoff while the database is busy. Waits outside SQLite, so the event loop keeps
  * running.
@@ -17,9 +26,8 @@ const LONGEST_WAIT_MS = 25;
 export async function retryWhileBusy<R>(
   work: () => Promise<R>,
   timeoutError: (waitedMs: number, cause: unknown) => Error,
-  timeoutMs: number = LOCK_TIMEOUT_MS,
+  { timeoutMs = LOCK_TIMEOUT_MS, began = realTimers.now(), beforeRetry }: RetryOptions = {},
 ): Promise<R> {
-  const began = realTimers.now();
   for (let wait = FIRST_WAIT_MS;; wait = Math.min(wait * 1.5, LONGEST_WAIT_MS)) {
     try {
       return await work();
@@ -28,6 +36,7 @@ export async function retryWhileBusy<R>(
       const waited = realTimers.now() - began;
       if (waited >= timeoutMs) throw timeoutError(waited, error);
       await realSleep(wait * (0.5 + Math.random()));
+      await beforeRetry?.();
     }
   }
 }

@@ -15,6 +15,12 @@ interface Holder {
   reentries?: WriteQueue;
 }
 
+interface Waiter {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+  readonly mayHaveLock: boolean;
+}
+
 /**
  * A FIFO mutex for this process's writes to one database.
  *
@@ -22,9 +28,12 @@ interface Holder {
  * loop, and with it the lock's holder. Writers wait here instead.
  */
 export class WriteQueue {
-  readonly #waiting: { readonly resolve: () => void; readonly reject: (error: unknown) => void }[] = [];
+  readonly #waiting: Waiter[] = [];
   readonly #holder = new AsyncLocalStorage<Holder>();
   #held = false;
+  #holderMayHaveLock = false;
+  /** Returns the queue to the holder that has lent it. */
+  #giveBack: (() => void) | undefined;
   /** Set for a file, whose lock other processes may be waiting for. */
   readonly rests: LockRests | undefined;
 
@@ -45,9 +54,10 @@ export class WriteQueue {
   /**
    * Acquires the queue.
    *
+   * @param mayHaveLock whether the caller may be inside the application's own transaction; see `lend`
    * @throws {Error} when the calling task already holds it, which would deadlock
    */
-  async enter(): Promise<Leave> {
+  async enter(mayHaveLock = false): Promise<Leave> {
     const holder = this.#holder.getStore();
     if (holder?.mayReenter) {
       holder.mayReenter = false;
@@ -59,8 +69,9 @@ export class WriteQueue {
           "for itself; pass the open transaction on instead",
       );
     }
-    if (this.#held) await new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject }));
+    if (this.#held) await new Promise<void>((resolve, reject) => this.#waiting.push({ resolve, reject, mayHaveLock }));
     this.#held = true;
+    this.#holderMayHaveLock = mayHaveLock;
     // Local writes resolve in microtasks, so a steady stream of them would starve timers and I/O.
     const turn = yieldIfDue();
     if (turn) await turn;
@@ -70,10 +81,28 @@ export class WriteQueue {
       hasLeft = true;
       this.rests?.onUnlocked();
       // The queue stays held during the handoff, so that a new caller cannot overtake.
-      const next = this.#waiting.shift();
-      if (next) next.resolve();
+      const next = this.#giveBack ?? this.#waiting.shift()?.resolve;
+      if (next) next();
       else this.#held = false;
     };
+  }
+
+  /**
+   * Lets the waiters that may have the lock go first. The holder calls this while it cannot get the lock, because it
+   * would otherwise wait for a transaction that waits for it.
+   */
+  async lend(): Promise<void> {
+    if (this.#holderMayHaveLock) return;
+    for (const waiter of this.#waiting.filter(({ mayHaveLock }) => mayHaveLock)) {
+      if (!this.#waiting.includes(waiter)) continue;
+      this.#waiting.splice(this.#waiting.indexOf(waiter), 1);
+      await new Promise<void>((resolve) => {
+        this.#giveBack = resolve;
+        waiter.resolve();
+      });
+      this.#giveBack = undefined;
+      this.#holderMayHaveLock = false;
+    }
   }
 
   /** Rejects all waiters, each with its own error. */
@@ -103,8 +132,8 @@ export class WriteQueue {
   }
 
   /** Acquires the queue, runs `work` and releases the queue. */
-  async run<R>(work: () => Promise<R>): Promise<R> {
-    const leave = await this.enter();
+  async run<R>(work: () => Promise<R>, mayHaveLock = false): Promise<R> {
+    const leave = await this.enter(mayHaveLock);
     try {
       return await work();
     } finally {

@@ -13,6 +13,8 @@ import {
   type SqliteClient,
   type Statement,
 } from "./client.ts";
+import { checkForeignKeys } from "./foreign_keys.ts";
+import { beginRefusedTransaction } from "./refused_transaction.ts";
 
 type Connection = BuiltinConnection<SqliteDatabase>;
 
@@ -22,10 +24,10 @@ interface Connections<Db extends SqliteDatabase> {
   readonly reader: BuiltinConnection<Db>;
 }
 
-/** A call of `joining`, in which the application runs its own transaction, and what to undo when that call ends. */
+/** A call of `joining`, in which the application runs its own transaction. */
 interface JoiningCall {
   isActive: boolean;
-  readonly cleanups: (() => void)[];
+  readonly joined: JoinedTransaction<SqliteDatabase>[];
 }
 
 const joiningCall = new AsyncLocalStorage<JoiningCall>();
@@ -33,12 +35,41 @@ const joiningCall = new AsyncLocalStorage<JoiningCall>();
 const FIRE_SYNC_ADVICE = "In a synchronous transaction, which cannot await, call fireSync(outbox, db, event) of " +
   "@owed/outbox/sqlite. See docs/guides/sqlite.md";
 
-/** An application's transaction that `fire` writes in. If it ended first, it was probably a synchronous one. */
+/** An application's transaction that a fire writes in. If the fire ends it, the application can only roll back. */
 class JoinedTransaction<Db extends SqliteDatabase> extends BuiltinTransaction<Db> {
+  readonly #connection: Connection;
+
+  constructor(connection: BuiltinConnection<Db>) {
+    super(connection);
+    this.#connection = connection;
+  }
+
   override runSync(statements: readonly Statement[]): Row[][] {
-    if (this.isOpen) return super.runSync(statements);
-    const error = new Error(`Cannot use this transaction: it has ended. ${FIRE_SYNC_ADVICE}`);
-    throw Object.assign(error, { code: "TRANSACTION_CLOSED" });
+    if (!this.isOpen) {
+      // It was probably a synchronous one.
+      const error = new Error(`Cannot use this transaction: it has ended. ${FIRE_SYNC_ADVICE}`);
+      throw Object.assign(error, { code: "TRANSACTION_CLOSED" });
+    }
+    try {
+      return super.runSync(statements);
+    } catch (error) {
+      // SQLite rolls back by itself after some errors, such as a full disk.
+      if (!this.isOpen) this.#refuseRest();
+      throw error;
+    }
+  }
+
+  override async rollback(): Promise<void> {
+    if (!this.isOpen) return;
+    void super.rollback();
+    this.#refuseRest();
+  }
+
+  #refuseRest(): void {
+    // The guard of the storage's own transaction refuses ROLLBACK, and every statement after the end.
+    const owner = BuiltinTransaction.ownerOf(this.handle);
+    if (owner) void owner.rollback();
+    else beginRefusedTransaction(this.#connection);
   }
 }
 
@@ -62,7 +93,9 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
   }
 
   async locate(): Promise<DatabaseLocation> {
-    return locationOf(this.#connections.writer);
+    const { writer } = this.#connections;
+    checkForeignKeys(writer);
+    return locationOf(writer);
   }
 
   async read(statement: Statement): Promise<Row[]> {
@@ -105,16 +138,9 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     }
     // For compatibility, `fire` allows `bun:sqlite` beside `node:sqlite`.
     if ([connection.driver, writer.driver].includes("better-sqlite3")) requireSameDriver(connection, writer);
+    const tx = new JoinedTransaction(connection);
     const call = joiningCall.getStore();
-    if (!call?.isActive) return new JoinedTransaction(connection);
-    const { cleanups } = call;
-    const tx = new JoinedTransaction(connection, () => {
-      // We have rolled the application's transaction back, as after an inline receiver's error. If the application
-      // catches that error and goes on, each of its remaining writes would commit by itself. Make them fail instead.
-      connection.exec("pragma query_only = on");
-      cleanups.push(() => connection.exec("pragma query_only = off"));
-    });
-    cleanups.push(() => tx.detach());
+    if (call?.isActive) call.joined.push(tx);
     return tx;
   }
 
@@ -137,7 +163,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
       );
     }
     requireSameDriver(connection, writer);
-    return new BuiltinTransaction(connection);
+    return new JoinedTransaction(connection);
   }
 
   /** Keeps one wrapper for each of the application's connections, so that statements are prepared once. */
@@ -148,16 +174,12 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
   }
 
   async joining<R>(work: () => Promise<R>): Promise<R> {
-    const call: JoiningCall = { isActive: true, cleanups: [] };
+    const call: JoiningCall = { isActive: true, joined: [] };
     try {
       return await joiningCall.run(call, work);
     } finally {
       call.isActive = false;
-      for (const cleanup of call.cleanups.splice(0)) {
-        try {
-          cleanup();
-        } catch { /* the application has closed its connection */ }
-      }
+      for (const tx of call.joined.splice(0)) tx.detach();
     }
   }
 

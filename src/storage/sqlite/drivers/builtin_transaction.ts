@@ -3,7 +3,7 @@ import { type GuardState, inspect } from "../../connection/guard.ts";
 import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts";
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";
-import { warnOfUnenforcedKeys } from "./foreign_key_warning.ts";
+import { checkForeignKeys } from "./foreign_keys.ts";
 
 /** Connection methods whose first argument is SQL. */
 const TAKES_SQL: ReadonlySet<PropertyKey> = new Set(["exec", "run", "prepare", "query"]);
@@ -19,6 +19,9 @@ const RETURNS_HANDLE: ReadonlySet<PropertyKey> = new Set([
 const PARENTS: ReadonlySet<PropertyKey> = new Set(["statement", "database"]);
 const CLOSES: ReadonlySet<PropertyKey> = new Set(["close", Symbol.dispose]);
 
+/** The transaction behind each connection that application code was given. */
+const guarded = new WeakMap<object, BuiltinTransaction<SqliteDatabase>>();
+
 /**
  * A transaction on a built-in driver. These drivers have no transaction object, so a late statement would autocommit or
  * land in the connection's next transaction. Every call therefore checks that this transaction is still open.
@@ -26,7 +29,6 @@ const CLOSES: ReadonlySet<PropertyKey> = new Set(["close", Symbol.dispose]);
 export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransaction<Db> {
   readonly handle: Db;
   readonly #connection: BuiltinConnection<Db>;
-  readonly #onRollback: (() => void) | undefined;
   readonly #iterators: Iterator<unknown>[] = [];
   #hasEnded = false;
   #isDetached = false;
@@ -34,10 +36,14 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   /** How many calls of the driver's `db.transaction(fn)` are running. */
   #nativeSavepoints = 0;
 
-  constructor(connection: BuiltinConnection<Db>, onRollback?: () => void) {
+  constructor(connection: BuiltinConnection<Db>) {
     this.handle = connection.db;
     this.#connection = connection;
-    this.#onRollback = onRollback;
+  }
+
+  /** The storage's own transaction, if `client` is its guarded connection. */
+  static ownerOf(client: object): BuiltinTransaction<SqliteDatabase> | undefined {
+    return guarded.get(client);
   }
 
   get isOpen(): boolean {
@@ -81,7 +87,6 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
     if (!this.isOpen) return;
     this.#connection.rollback();
     this.#hasEnded = true;
-    this.#onRollback?.();
   }
 
   /** Rejects all further use. */
@@ -90,7 +95,9 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
   }
 
   guard(state: GuardState): Db {
-    return this.#guard(this.handle, state);
+    const client = this.#guard(this.handle, state);
+    guarded.set(client, this);
+    return client;
   }
 
   /**
@@ -109,8 +116,8 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
         if (!isConnection && (CLOSES.has(property) || property === "finalize")) return value.bind(object);
         return (...args: unknown[]): unknown => {
           if (!this.#hasCheckedKeys && this.isOpen) {
+            checkForeignKeys(this.#connection);
             this.#hasCheckedKeys = true;
-            warnOfUnenforcedKeys(this.#connection);
           }
           this.#requireUsable(state);
           if (isConnection && CLOSES.has(property)) {

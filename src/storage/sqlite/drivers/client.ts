@@ -45,6 +45,8 @@ export interface OpenTransaction<Tx = unknown> {
   change(statement: Statement): Promise<number>;
   /** Runs a script of statements without parameters. */
   script(sql: string): Promise<void>;
+  /** Makes the application's commit wait for `writing`, and fail with it. Only for a joined libSQL transaction. */
+  delayCommit?(writing: Promise<unknown>): void;
   commit(): Promise<void>;
   /** Rolls back and frees the connection. Idempotent; never throws. */
   rollback(): Promise<void>;

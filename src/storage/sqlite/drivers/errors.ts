@@ -169,8 +169,8 @@ function lockTimedOut(what: string, address: string, waitedMs: number, cause: un
   return unavailable(
     "locked",
     `Cannot ${what} the database at ${address}: it stayed locked for ${Math.round(waitedMs / 1000)} s; ` +
-      `look for a transaction that is left open, in another process or on this client outside outbox.joining(); ` +
-      `to fire in your own transaction, use fire(join(trx), event)`,
+      "a call inside your own open transaction waits for that transaction, so fire there with " +
+      "fire(joinTransaction(outbox, trx), event) or fireSync; otherwise look for one that is left open",
     address,
     cause,
   );

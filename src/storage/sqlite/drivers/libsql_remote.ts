@@ -23,6 +23,7 @@ import {
   borrowed,
   closeQuietly,
   copyOf,
+  delayCommit,
   isBorrowed,
   isTransaction,
   LibsqlOpenTransaction,
@@ -203,6 +204,10 @@ class RemoteTransaction<Tx extends LibsqlTransaction> implements OpenTransaction
 
   script(sql: string): Promise<void> {
     return this.#send(() => this.#tx.executeMultiple(sql), MIGRATION_DEADLINE_MS);
+  }
+
+  delayCommit(writing: Promise<unknown>): void {
+    if (this.#isJoined) delayCommit(this.#tx, writing);
   }
 
   async commit(): Promise<void> {

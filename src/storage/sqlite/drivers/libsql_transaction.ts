@@ -32,6 +32,10 @@ export class LibsqlOpenTransaction<Tx> implements OpenTransaction<Tx> {
     await this.#tx.executeMultiple(sql);
   }
 
+  delayCommit(writing: Promise<unknown>): void {
+    if (!isBorrowed(this.handle as LibsqlTransaction)) delayCommit(this.#tx, writing);
+  }
+
   async commit(): Promise<void> {
     await this.#commit();
     closeQuietly(this.#tx);
@@ -43,6 +47,33 @@ export class LibsqlOpenTransaction<Tx> implements OpenTransaction<Tx> {
     } catch { /* the connection is gone, and the transaction with it */ }
     closeQuietly(this.#tx);
   }
+}
+
+/** The unfinished writes of each transaction whose `commit` has been replaced. */
+const unfinishedWrites = new WeakMap<object, Set<Promise<unknown>>>();
+
+/**
+ * Makes the `commit` of an application's transaction wait for a write that the application may not await, and roll back
+ * if that fails. The driver reports a failure late, so the commit could otherwise store half of the write.
+ */
+export function delayCommit(tx: LibsqlTransaction, writing: Promise<unknown>): void {
+  const writes = unfinishedWrites.get(tx) ?? new Set();
+  if (!unfinishedWrites.has(tx)) {
+    unfinishedWrites.set(tx, writes);
+    const commit = tx.commit.bind(tx);
+    Reflect.set(tx, "commit", async (): Promise<void> => {
+      try {
+        if (writes.size > 0) await Promise.all(writes);
+      } catch (error) {
+        closeQuietly(tx);
+        throw error;
+      }
+      await commit();
+    });
+  }
+  const forget = (): boolean => writes.delete(writing);
+  writes.add(writing);
+  writing.then(forget, forget);
 }
 
 const ENDS: ReadonlySet<PropertyKey> = new Set(["commit", "rollback", "close"]);

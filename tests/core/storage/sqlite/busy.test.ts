@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Transaction, TransactionMode } from "@libsql/client";
+import { createClient, type Transaction, type TransactionMode } from "@libsql/client";
 import { queueOf } from "../../../../src/storage/sqlite/connection/queued_client.ts";
 import type { Storage } from "../../../../src/storage/contract/storage.ts";
 import { DatabaseUnreachable } from "../../../../src/errors.ts";
 import { range } from "../../../suite/storage/samples.ts";
-import { takeTime, waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor, withinHangLimit } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 
@@ -158,6 +158,39 @@ describe("libSQL: a busy database", () => {
     }
   });
 
+  it("fails the writers that queued behind a timeout without another ten seconds each", async () => {
+    using clock = new StoppedClock();
+    await using given = await GivenFile.migrated();
+    const { storage, advance } = retrying(given, clock);
+    await storage.health();
+    const holder = await given.client().transaction("write");
+    const refused = range(3).map(() => assert.rejects(fire(storage), /it stayed locked for 10 s/));
+    await advance(10_000);
+    await withinHangLimit(Promise.all(refused));
+    await holder.rollback();
+  });
+
+  for (const place of ["a file", "memory"]) {
+    it(`lets a call inside the application's transaction pass those that wait for it, in ${place}`, async () => {
+      using _clock = new StoppedClock();
+      await using given = await GivenFile.migrated();
+      const client = place === "memory" ? createClient({ url: ":memory:" }) : given.client();
+      const storage = given.storage(client);
+      await storage.health();
+      const theirs = await client.transaction("write");
+      const waiting = [
+        storage.health(),
+        fire(storage),
+        ...place === "memory" ? [] : [client.execute("create table t (a)")],
+      ];
+      await takeTime(1);
+      assert.equal(await withinHangLimit(storage.yielding(() => Promise.resolve("joined"))), "joined");
+      await theirs.commit();
+      await Promise.all(waiting);
+      assert.equal((await claim(storage)).length, 1);
+    });
+  }
+
   it("times out after ten seconds with advice", async () => {
     using clock = new StoppedClock();
     await using given = await GivenFile.migrated();
@@ -169,7 +202,7 @@ describe("libSQL: a busy database", () => {
         error.message,
         /Cannot write to the database at .*test\.db: it stayed locked for 10 s/,
       );
-      assert.match(error.message, /joining/);
+      assert.match(error.message, /inside your own open transaction .*joinTransaction/);
       return true;
     });
     await advance(9_999);

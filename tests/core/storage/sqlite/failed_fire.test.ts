@@ -9,6 +9,13 @@ import { tursoClient } from "../../../support/turso_client.ts";
 import { count } from "./given.ts";
 
 const Placed = event<null>("orders.placed");
+const Vetoed = event<null>("orders.vetoed");
+const receivers = [
+  receiver(Placed, "mail", () => {}),
+  receiver(Vetoed, "veto", () => Promise.reject(new Error("veto")), { mode: "inline" }),
+];
+/** Each client has its own words for a transaction that has ended. */
+const CLOSED = /closed/i;
 const CLIENTS = ["a file", "a server", "Turso's client"] as const;
 
 function refusing(operation: string): string {
@@ -22,11 +29,12 @@ async function given(kind: typeof CLIENTS[number], { migrates = true } = {}) {
   const opened = kind === "Turso's client" ? tursoClient({ url }) : createClient({ url });
   const client = stack.adopt(opened, (client) => client.close());
   const storage = libsqlStorage(client);
-  const outbox = stack.use(createOutbox({ storage, receivers: [receiver(Placed, "mail", () => {})] }));
+  const outbox = stack.use(createOutbox({ storage, receivers }));
   if (migrates) await storage.migrate();
   await client.execute("create table orders (id)");
   return {
     client,
+    outbox,
     /** Writes an order, catches the error of its fire, and tries to commit. */
     async placeOrder() {
       const trx = await client.transaction("write");
@@ -54,6 +62,26 @@ for (const kind of CLIENTS) {
       await app.client.execute(refusing("insert on owed_deliveries"));
       await app.client.execute(refusing("delete on owed_events"));
       assert.match(String(await app.placeOrder()), /refused: insert on owed_deliveries/);
+      assert.deepEqual(await app.stored(), { orders: 0, events: 0 });
+    });
+
+    it("commits no later statement after a veto, and rejects the commit", async () => {
+      await using app = await given(kind);
+      const trx = await app.client.transaction("write");
+      await trx.execute("insert into orders values (1)");
+      await assert.rejects(fire(joinTransaction(app.outbox, trx), Vetoed(null)), /veto/);
+      await assert.rejects(async () => await trx.execute("insert into orders values (2)"), CLOSED);
+      await assert.rejects(async () => await trx.commit(), CLOSED);
+      assert.deepEqual(await app.stored(), { orders: 0, events: 0 });
+    });
+
+    it("fails a commit that did not await the fire, if the deliveries were refused", async () => {
+      await using app = await given(kind);
+      await app.client.execute(refusing("insert on owed_deliveries"));
+      const trx = await app.client.transaction("write");
+      await trx.execute("insert into orders values (1)");
+      const firing = fire(joinTransaction(app.outbox, trx), Placed(null));
+      await Promise.all([firing, trx.commit()].map((call) => assert.rejects(call, /refused: insert/)));
       assert.deepEqual(await app.stored(), { orders: 0, events: 0 });
     });
 
