@@ -103,7 +103,7 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): OpenTelemetry
       } catch (error) {
         if (isThrown(error, NotYet) || isThrown(error, NoLongerNeeded)) throw error; // not a failure
         // Record only the class: the message may contain payload data.
-        span.setAttribute(MESSAGING.errorType, errorType(error, { httpStatus: false }));
+        span.setAttribute(MESSAGING.errorType, errorType(error, { brief: true }));
         span.setStatus({ code: SpanStatusCode.ERROR, message: errorType(error) });
         throw error;
       } finally {

@@ -9,8 +9,15 @@ export function withHttpStatus<E extends Error>(error: E, status: number): E {
   return error;
 }
 
-/** The status that `withHttpStatus` recorded, such as `HTTP 500`. */
+/** The status that `withHttpStatus` recorded or an HTTP client put on its error, such as `HTTP 500`. */
 export function describeHttpStatus(error: unknown): string | undefined {
-  const status = statuses.get(error as object);
-  return status === undefined ? undefined : `HTTP ${status}`;
+  const { status, statusCode, response, $metadata } = Object(error);
+  const candidates = [status, statusCode, response?.status, response?.statusCode, $metadata?.httpStatusCode];
+  const found = statuses.get(error as object) ?? candidates.find(isHttpStatus);
+  return found === undefined ? undefined : `HTTP ${found}`;
+}
+
+/** The `status` of a child process's error is its exit code, which is below 256. */
+function isHttpStatus(status: unknown): boolean {
+  return Number.isInteger(status) && (status as number) >= 300 && (status as number) <= 599;
 }

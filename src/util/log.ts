@@ -1,13 +1,11 @@
 import process from "node:process";
 import { getConfig, getLogger, type Logger } from "@logtape/logtape";
 import { printRecord, type Properties } from "./console_log.ts";
-import { describeCause, failureCauseOf } from "./failure_policy.ts";
 import { currentOutboxName } from "./outbox_name.ts";
-import { isError } from "./realm.ts";
 import { realTimers } from "./clock.ts";
-import { describeHttpStatus } from "./http_status.ts";
 
 export type { Logger } from "@logtape/logtape";
+export { errorType } from "./error_type.ts";
 
 /**
  * Returns a LogTape logger for `["owed", ...category]`. The library never configures LogTape. Until the application
@@ -58,33 +56,6 @@ export function writesOnlyToTerminal(log: Logger): boolean {
 export function isLoggingSetUp(): boolean {
   // A CommonJS or bundled application loads another copy of LogTape, which shares its loggers but not `getConfig()`.
   return getConfig() !== null || [["owed"], ["logtape", "meta"]].some((name) => getLogger(name).isEnabledFor("fatal"));
-}
-
-/** Caps error names and codes, which user code controls. */
-const MAX_LENGTH = 200;
-
-/**
- * Describes an error for logs by class, cause, HTTP status and code. Omits the message, which may contain a payload or
- * password.
- */
-export function errorType(error: unknown, { httpStatus = true }: { readonly httpStatus?: boolean } = {}): string {
-  try {
-    if (!isError(error)) return error === null ? "null" : `a thrown ${typeof error}`;
-    const { code, errno } = error as { code?: unknown; errno?: unknown };
-    const name = String(error.name || error.constructor.name).slice(0, MAX_LENGTH);
-    // Bun.sql uses one `code` for many server errors and puts the SQLSTATE in `errno`.
-    const detail = typeof errno === "string" && /^[0-9A-Z]{5}$/.test(errno) ? errno : code;
-    const cause = failureCauseOf(error);
-    const details = [
-      cause && describeCause(cause),
-      httpStatus && describeHttpStatus(error),
-      typeof detail === "string" && detail.slice(0, MAX_LENGTH),
-    ];
-    return details.some(Boolean) ? `${name} (${details.filter(Boolean).join(": ")})` : name;
-  } catch {
-    // Whatever a receiver throws, logging it must not throw.
-    return "an unreadable error";
-  }
 }
 
 const THROTTLE_INTERVAL_MS = 1000;

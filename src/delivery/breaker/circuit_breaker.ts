@@ -37,7 +37,7 @@ import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { describeDuration } from "../../util/duration.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { describeCause, type FailureCause } from "../../util/failure_policy.ts";
-import { logger, LogThrottle } from "../../util/log.ts";
+import { errorType, logger, LogThrottle } from "../../util/log.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { Suspensions } from "./suspensions.ts";
 import { destinationOf, isFirstTry } from "./destination.ts";
@@ -276,7 +276,7 @@ export class CircuitBreaker {
       {
         receiver: receiverKey,
         delivery: fence.id,
-        error: errorClass(error),
+        error: errorType(error),
         hint: `See the full error with "${owedCommand("show", fence.id)}"`,
       },
     );
