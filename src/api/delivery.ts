@@ -4,7 +4,7 @@
  * @category Delivery
  * @module
  */
-export { composeAround } from "../declaration/around.ts";
+export { composeAround } from "../delivery/executor/compose_around.ts";
 export { lazy } from "../declaration/lazy.ts";
 export { deliverOne } from "../delivery/deliver_one.ts";
 export { deliverTask } from "../delivery/deliver_task.ts";

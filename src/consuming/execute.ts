@@ -2,7 +2,7 @@
 // a transaction, compare ranks, run the handler and classify a failure.
 
 import { isThrown } from "../retry/control_errors.ts";
-import { checkReturned } from "../retry/handler_mistakes.ts";
+import { requireSuccess } from "../retry/returned_value.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { DatabaseUnreachable, NoLongerNeeded } from "../errors.ts";
 import type { Core } from "../core.ts";
@@ -175,9 +175,9 @@ function rankOf(consumer: BoundConsumer, what: string, rank: unknown): bigint | 
 export async function runHandler(work: PreparedMessage, scope: TxScope | null, stop = work.worker.stop): Promise<void> {
   const { consumer, handler, payload } = work;
   const ctx = new HandlerContext(consumer, work, scope);
-  const run = () => runWithAmbient(ctx.ambient, () => handler.work(payload, ctx));
-  const returned = await runWithTimeout(consumer, { ctx, scope, stop }, run);
-  checkReturned(returned, consumer, `the handler of topic "${ctx.topic}" in consumer "${consumer.name}"`);
+  const who = `the handler of topic "${ctx.topic}" in consumer "${consumer.name}"`;
+  const run = () => requireSuccess(runWithAmbient(ctx.ambient, () => handler.work(payload, ctx)), who);
+  await runWithTimeout(consumer, { ctx, scope, stop }, run);
 }
 
 /** A message ready for its handler, or its settlement if no handler can run. */

@@ -1,12 +1,13 @@
-import { errorClass, withCause } from "../retry/error_text.ts";
+import { withCause } from "../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../retry/log_failure.ts";
 import { describeDuration } from "../util/duration.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { logger } from "../util/log.ts";
+import { errorType, logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
 import { PayloadUndecodable, PayloadUpgradeFailed } from "../declaration/codec.ts";
 import { isThrown } from "../retry/control_errors.ts";
+import { requireSuccess } from "../retry/returned_value.ts";
 import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
 import { harmlessInJson, owedCommand } from "../util/command_line.ts";
 
@@ -56,7 +57,7 @@ export function reportUnprocessed(
   details: FailureDetails,
 ): ConsumeOutcome {
   const { kind: outcome, failure } = settlement;
-  const error = details.error === undefined && failure === undefined ? undefined : errorClass(details.error);
+  const error = details.error === undefined && failure === undefined ? undefined : errorType(details.error);
   const because = settlement.kind === "dead" ? settlement.reason : details.reason ?? error;
   const attempt = failure?.attempt ?? details.attempt;
   const waitMs = settlement.kind === "parked" && "ms" in settlement.wait ? settlement.wait.ms : undefined;
@@ -121,10 +122,10 @@ export async function callOnDead(
   const { onDead, timeoutMs } = consumer.policy;
   if (onDead === undefined) return;
   const dead = withCause({ consumer: consumer.name, messageId, topic, reason, error: unmaskedError, attempts }, cause);
-  const hook = Promise.try(onDead, dead).catch((error) => {
+  const hook = requireSuccess(Promise.try(onDead, dead), "onDead").catch((error) => {
     log.error("onDead of consumer {consumer} failed with {error}; the message stays dead", {
       consumer: consumer.name,
-      error: errorClass(error),
+      error: errorType(error),
     });
   });
   if (await completesWithin(hook, timeoutMs)) return;

@@ -17,6 +17,7 @@ import { enqueueTask } from "./executor/enqueue_task.ts";
 import { runMiddleware } from "./executor/middleware.ts";
 import { groupForBatches, OpenBatches } from "./executor/open_batches.ts";
 import type { ReceiverTransactionOptions } from "./executor/receiver_transaction.ts";
+import { soloDeliveriesOf } from "./executor/shared_errors.ts";
 import type { LeaseRenewer } from "./attempt/lease_renewer.ts";
 import type { Limiter } from "./limits/limiter.ts";
 import type { PauseCache } from "./pauses/pause_cache.ts";
@@ -112,7 +113,11 @@ export class AttemptRunner implements Runner {
       timeouts: this.#timeouts,
       longTransactions,
     };
-    this.batches = new OpenBatches(this.#timeouts, (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs));
+    this.batches = new OpenBatches(
+      this.#timeouts,
+      soloDeliveriesOf(core),
+      (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs),
+    );
     this.completer = new Completer(core, { ...options, outage });
   }
 
@@ -183,6 +188,7 @@ export class AttemptRunner implements Runner {
     if (attempt.settlement) attempt.answer ??= await this.completer.record(attempt);
     this.#leases.delete(attempt);
     this.#scheduler.onRecorded(attempt);
+    if (attempt.outcome?.kind === "sharedError") this.#scheduler.onReleased(attempt);
     const reporting = this.completer.report(attempt);
     if (reporting) await reporting;
   }

@@ -8,7 +8,8 @@ import { dateOf } from "../util/instant.ts";
 import type { NewEvent } from "../storage/contract/records.ts";
 import { type Ambient, ambient, ambientTransaction, type Cause, NO_SCOPE, runWithAmbient } from "./ambient.ts";
 import { isThrown } from "../retry/control_errors.ts";
-import { checkReturned, rejectTransactionCallback } from "../retry/handler_mistakes.ts";
+import { rejectTransactionCallback } from "../retry/handler_mistakes.ts";
+import { checkReturned } from "../retry/returned_value.ts";
 import { ownTransaction } from "./own_transaction.ts";
 import type { FiringSource, TxScope } from "./transaction.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
@@ -82,7 +83,8 @@ export class InlineContext implements DeliveryContext {
     try {
       const returned = await isolate(() => runWithAmbient(context, () => receiver.handler(payload as never, this)));
       // There is no delivery to cancel, so returning that error is as good as returning nothing.
-      if (!isThrown(returned, NoLongerNeeded)) checkReturned(returned, this.#core, `receiver "${this.receiverKey}"`);
+      if (returned === undefined || isThrown(returned, NoLongerNeeded)) return;
+      await checkReturned(returned, `receiver "${this.receiverKey}"`);
     } catch (error) {
       if (!(error instanceof NoLongerNeeded)) throw explainFrozenPayload(error, payload);
       if (!this.#scope) return;

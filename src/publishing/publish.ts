@@ -6,7 +6,7 @@ import { policyOf, type Publishing } from "../declaration/receiver_policy.ts";
 import { rejectUnknownOptions, requireCallable, requireInteger, requireName, show } from "../util/validation.ts";
 import type { DurableContext } from "../delivery/executor/context.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
-import { checkReturned } from "../retry/handler_mistakes.ts";
+import { checkReturned } from "../retry/returned_value.ts";
 import { dateOf } from "../util/instant.ts";
 import type { EventRecord } from "../storage/contract/records.ts";
 import { messageIdOfTarget, messageIdOfVersion } from "../messaging/message_id.ts";
@@ -237,7 +237,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
           const input: EnvelopeInput = { ...one, key: ordering, source: source ?? `/${core.identity.app}` };
           const message = { id, topic: one.topic, key: ordering, version: one.event.version, ...targets && { target } };
           const returned = await broker.send({ ...message, ...encodeEnvelope(input, format) }, { signal });
-          checkReturned(returned, core, `broker "${broker.name}"`);
+          if (returned !== undefined) await checkReturned(returned, `broker "${broker.name}"`);
         });
       const own = {
         event,

@@ -17,6 +17,7 @@ import { transactionSlotsOf } from "../delivery/executor/transaction_slots.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { runSeveral } from "./several.ts";
 import { trackAcrossReloads } from "../util/hot_reload.ts";
+import { requireSuccess } from "../retry/returned_value.ts";
 
 const log = logger(["relay"]);
 
@@ -161,7 +162,7 @@ async function runLoops(
     const watchdog = liveness.begin("upkeep");
     maintenance = supervise(watchdog, runMaintenance(core, loop.pipeline, { ...options, signal }, watchdog));
     // Precedes the first claim, so that a failure leaves no leases.
-    await untilAborted(Promise.try(onReady), options.signal);
+    await untilAborted(requireSuccess(Promise.try(onReady), "onReady"), options.signal);
     // Eager delivery leaves part of a receiver's limits to older rows once it sees a relay's heartbeat, so the first
     // one is written at once.
     if (core.registry.receivers.values().some(({ policy }) => policy.eager && policy.limits)) {

@@ -13,6 +13,7 @@
  * - `notEnqueued`: it could not be sent there, and will be claimed again.
  * - `databaseOutage`: an outage kept the receiver's transaction from opening or committing.
  * - `staleStatement`: the handler sent a statement that was prepared before its table changed.
+ * - `sharedError`: its whole batch failed with an error that may concern another delivery, so it must run again alone.
  */
 export type Outcome =
   | { readonly kind: "succeeded" }
@@ -27,6 +28,7 @@ export type Outcome =
   | { readonly kind: "notEnqueued" }
   | { readonly kind: "databaseOutage"; readonly error: unknown }
   | { readonly kind: "staleStatement"; readonly error: unknown }
+  | { readonly kind: "sharedError"; readonly error: unknown }
   | { readonly kind: "released"; readonly reason?: Error }
   | { readonly kind: "lost" }
   | { readonly kind: "unrecorded"; readonly error: unknown };

@@ -1,5 +1,6 @@
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
+import { requireSuccess } from "../../retry/returned_value.ts";
 import { type Duration, positive } from "../../util/duration.ts";
 import { rejectUnknownOptions, requireCallable, requireName } from "../../util/validation.ts";
 import { unavailable } from "../shared/errors.ts";
@@ -49,7 +50,7 @@ export interface CustomerWebhookBrokerOptions {
    * each get the same time again. Default 15 seconds.
    */
   readonly timeout?: Duration;
-  /** Called for each 410 response, before the delivery is marked dead. If it throws, the delivery is retried. */
+  /** Called for each 410 response, before the delivery is marked dead. If it fails, the delivery is retried. */
   readonly onGone?: (endpoint: GoneEndpoint) => unknown;
   /** Decides at each attempt whether an address may be connected to. Must be synchronous. Default: `isPublic`. */
   readonly allowAddress?: (address: WebhookAddress) => boolean;
@@ -158,7 +159,9 @@ export function customerWebhookBroker(
         throw new Error(`Cannot ${action}: the endpoint answered with invalid HTTP (${reason})`);
       }
       if (result.status >= 200 && result.status < 300) return;
-      if (result.status === 410 && onGone) await callback("onGone", () => onGone({ target, url: givenUrl }));
+      if (result.status === 410 && onGone) {
+        await callback("onGone", () => requireSuccess(onGone({ target, url: givenUrl }), "onGone"));
+      }
       throw responseError(result, action, {
         broker: name,
         // Even a host name can be a secret.

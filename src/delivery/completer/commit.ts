@@ -19,6 +19,7 @@ import { timeoutAsOutage } from "../../storage/connection/own_requests.ts";
 import { excuseStaleStatement } from "../../retry/stale_statements.ts";
 import { confirmBlocked, isAcknowledgementBlocked } from "../attempt/blocked_acknowledgements.ts";
 import type { WriteProbe } from "../attempt/write_probe.ts";
+import { setAsideSharedError } from "../executor/shared_errors.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -57,7 +58,11 @@ function decide(core: Core, attempt: Attempt): void {
   // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
   if (hasSucceeded(attempt)) return void (attempt.settlement = successSettlement(core.settings));
   excuseFailure(core, attempt);
-  const settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, retryContextOf(core, attempt));
+  const context = retryContextOf(core, attempt);
+  let settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, context);
+  if (setAsideSharedError(core, attempt, settlement)) {
+    settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, context);
+  }
   attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
 }
 

@@ -11,12 +11,13 @@ import { warnOnce } from "../../util/once.ts";
 import { columnsOf } from "../../storage/sql/settle.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
-import { errorClass, withCause } from "../../retry/error_text.ts";
+import { withCause } from "../../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isDestinationUnavailable, type RetryContext } from "../../retry/decide_settlement.ts";
+import { requireSuccess } from "../../retry/returned_value.ts";
 import type { Core } from "../../core.ts";
 import { owedCommand } from "../../util/command_line.ts";
 
@@ -227,10 +228,11 @@ async function callOnFailure(
     // The stored text, which also explains an expired `giveUpAfter`.
     error: stored,
   };
-  const calling = Promise.try(onFailure, withCause(failure, thrownBy(outcome))).catch((error) => {
+  const returned = Promise.try(onFailure, withCause(failure, thrownBy(outcome)));
+  const calling = requireSuccess(returned, "onFailure").catch((error) => {
     log.error("onFailure of receiver {receiver} failed with {error}; the delivery is unaffected", {
       receiver: receiverKey,
-      error: errorClass(error),
+      error: errorType(error),
     });
   });
   if (await completesWithin(calling, timeoutMs)) return;

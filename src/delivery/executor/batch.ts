@@ -1,6 +1,6 @@
 import type { BatchContext } from "../../declaration/batch.ts";
 import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
-import { checkReturned, warnOfCancelledBatch } from "../../retry/handler_mistakes.ts";
+import { requireSuccess } from "../../retry/returned_value.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
 import type { Attempt, AttemptBatch } from "../attempt/attempt.ts";
 import { DurableBatchContext } from "./batch_context.ts";
@@ -31,6 +31,8 @@ export class Batch implements AttemptBatch {
   readonly #results = new Map<Attempt, PromiseWithResolvers<void>>();
   /** Resolves when the batch is closed and all members have entered. */
   readonly #gathered = Promise.withResolvers<void>();
+  /** Members that the handler passed to `ctx.fail` before it returned. */
+  readonly #failedAlone = new Set<Attempt>();
   #lingering: ReturnType<typeof setTimeout> | undefined;
   #closed: Promise<void> | undefined;
   #isClosed = false;
@@ -100,6 +102,11 @@ export class Batch implements AttemptBatch {
     return this.#running;
   }
 
+  /** Whether the attempt's outcome is that of a call for several deliveries, and not one of its own. */
+  sharesOutcome(attempt: Attempt): boolean {
+    return this.#running.length > 1 && this.#running.includes(attempt) && !this.#failedAlone.has(attempt);
+  }
+
   #checkGathered(): void {
     if (this.#isClosed && this.#results.size === this.#members.size) this.#gathered.resolve();
   }
@@ -120,15 +127,15 @@ export class Batch implements AttemptBatch {
     const context = new DurableBatchContext(attempts);
     // A batch has no single causing event; only events fired through one of its deliveries have a cause.
     const ambient = { cause: undefined, scope: NO_SCOPE, transaction: first.context!.ambient.transaction };
-    const { core } = first.context!;
     const handler = first.receiver!.handler as unknown as BatchHandler;
     try {
       // The handler serves all members, so it must not inherit the async context of any one's middleware.
-      const returned = await first.isolate(() =>
+      const returned = first.isolate(() =>
         runWithAmbient(ambient, handler, attempts.map(({ payload }) => payload), context)
       );
-      checkReturned(returned, core, `receiver "${first.delivery.receiverKey}"`);
+      await requireSuccess(returned, `receiver "${first.delivery.receiverKey}"`);
       const failures = context.end();
+      for (const index of failures.keys()) this.#failedAlone.add(attempts[index]!);
       for (const [index, result] of results.entries()) {
         if (failures.has(index)) result.reject(failures.get(index));
         else result.resolve();
@@ -136,7 +143,6 @@ export class Batch implements AttemptBatch {
     } catch (error) {
       context.end();
       for (const result of results) result.reject(error);
-      warnOfCancelledBatch(error, attempts.length, core, first.delivery.receiverKey);
     }
   }
 }

@@ -1,7 +1,7 @@
 import { runWithAmbient } from "../../firing/ambient.ts";
 import { isThrown } from "../../retry/control_errors.ts";
-import { checkReturned } from "../../retry/handler_mistakes.ts";
 import type { Outcome } from "../../retry/outcome.ts";
+import { checkReturned } from "../../retry/returned_value.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { explainFrozenPayload } from "../../retry/frozen_payload.ts";
 
@@ -22,30 +22,29 @@ export class OutOfTurn extends Error {
  */
 export function callHandler(attempt: Attempt): void {
   try {
-    const result: unknown = runWithAmbient(attempt.context!.ambient, callReceiver, attempt);
-    if (typeof (result as PromiseLike<unknown> | null | undefined)?.then !== "function") {
-      return attempt.end(outcomeOfReturn(attempt, result));
-    }
-    // A custom thenable may throw where a promise would reject.
-    attempt.running = Promise.resolve(result);
-    // Also handles rejections after an interruption. Inside the try, because an overridden `then` can throw.
-    attempt.running.then(
-      (value) => attempt.end(outcomeOfReturn(attempt, value)),
-      (error) => attempt.end(outcomeOfError(attempt, error)),
-    );
+    endWith(attempt, runWithAmbient(attempt.context!.ambient, callReceiver, attempt));
   } catch (error) {
     attempt.end(outcomeOfError(attempt, error));
   }
 }
 
-function outcomeOfReturn({ context, delivery }: Attempt, value: unknown): Outcome {
-  // An attempt that was interrupted may have dropped its context, and has an outcome already.
-  if (value === undefined || context === undefined) return SUCCEEDED;
+/** Waits for the result if it is a promise, and checks it. May throw the handler's failure. */
+function endWith(attempt: Attempt, result: unknown): void {
+  if (result === undefined) return attempt.end(SUCCEEDED);
+  if (typeof (result as PromiseLike<unknown> | null)?.then !== "function") {
+    return endWith(attempt, checkReturned(result, `receiver "${attempt.delivery.receiverKey}"`));
+  }
+  // A custom thenable may throw where a promise would reject.
+  attempt.running = Promise.resolve(result);
+  // Also handles rejections after an interruption.
+  attempt.running.then((value) => onResolved(attempt, value), (error) => attempt.end(outcomeOfError(attempt, error)));
+}
+
+function onResolved(attempt: Attempt, value: unknown): void {
   try {
-    checkReturned(value, context.core, `receiver "${delivery.receiverKey}"`);
-    return SUCCEEDED;
+    endWith(attempt, value);
   } catch (error) {
-    return { kind: "failed", error };
+    attempt.end(outcomeOfError(attempt, error));
   }
 }
 

@@ -5,6 +5,7 @@
 import type { Core } from "../../core.ts";
 import type { TaskMessage } from "../../declaration/task.ts";
 import type { Outcome } from "../../retry/outcome.ts";
+import { requireSuccess } from "../../retry/returned_value.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
@@ -69,7 +70,7 @@ async function enqueue({ tasks, name }: Core, attempt: Attempt): Promise<void> {
     ...name && { outbox: name },
   };
   const request = new AbortController();
-  const enqueued = tasks!.enqueue(message, { signal: request.signal });
+  const enqueued = requireSuccess(tasks!.enqueue(message, { signal: request.signal }), "the task backend");
   const isInTime = await completesWithin(Promise.race([enqueued, attempt.ended]), attempt.leaseMs);
   const { interruption } = attempt;
   // The request may still be running, and must not be aborted once a worker has the row.

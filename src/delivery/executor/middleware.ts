@@ -1,5 +1,5 @@
 import type { AroundDelivery } from "../../declaration/around.ts";
-import { countsAsThrown } from "../../retry/handler_mistakes.ts";
+import { requireSuccess } from "../../retry/returned_value.ts";
 import { describeDuration } from "../../util/duration.ts";
 import { errorType, logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
@@ -38,9 +38,9 @@ export async function runMiddleware(
     return entering;
   };
 
-  const returned = Promise.try(hook, attempt.context!, next).then(
-    (value: unknown) => {
-      if (!called) attempt.end({ kind: "failed", error: countsAsThrown(value) ? value : neverCalled() });
+  const returned = requireSuccess(Promise.try(hook, attempt.context!, next), "aroundDelivery").then(
+    () => {
+      if (!called) attempt.end({ kind: "failed", error: neverCalled() });
     },
     (thrown: unknown) => {
       if (!called) attempt.end({ kind: "failed", error: thrown });
@@ -67,6 +67,7 @@ function errorOf({ outcome, interruption }: Attempt): { readonly thrown: unknown
     case "failed":
     case "databaseOutage":
     case "staleStatement":
+    case "sharedError":
     case "unrecorded":
       return { thrown: outcome.error };
     case "lost":

@@ -19,6 +19,7 @@ type OnClosed = (members: ReadonlySet<Attempt>, maxWaitMs: number) => Promise<vo
  */
 export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
+  readonly #solo: Map<string, true>;
   readonly #onClosed: OnClosed;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
   /**
@@ -27,14 +28,16 @@ export class OpenBatches {
    */
   readonly #slowStart = new Map<string, number>();
 
-  constructor(timeouts: AttemptTimeouts, onClosed: OnClosed) {
+  /** @param solo the ids of deliveries that must run alone; see `shared_errors.ts` */
+  constructor(timeouts: AttemptTimeouts, solo: Map<string, true>, onClosed: OnClosed) {
+    this.#solo = solo;
     this.#timeouts = timeouts;
     this.#onClosed = onClosed;
   }
 
   /** Whether the attempt would join an open batch. */
   hasRoomFor(attempt: Attempt, group?: BatchGroup): boolean {
-    return this.#open.size > 0 && !needsOwnBatch(attempt) && this.#open.has(keyOf(attempt, group));
+    return this.#open.size > 0 && !this.#needsOwnBatch(attempt) && this.#open.has(keyOf(attempt, group));
   }
 
   /** How many more deliveries the receiver's open batches take. */
@@ -48,7 +51,8 @@ export class OpenBatches {
   join(attempt: Attempt, group?: BatchGroup): boolean {
     const policy = attempt.receiver?.policy;
     if (policy?.batch === undefined) return false;
-    const isAlone = needsOwnBatch(attempt);
+    const isAlone = this.#needsOwnBatch(attempt);
+    this.#solo.delete(attempt.fence.id);
     const key = isAlone ? attempt : keyOf(attempt, group);
     const { rate, perTarget } = policy.limits ?? {};
     const max = this.#open.get(key)?.max ??
@@ -65,6 +69,11 @@ export class OpenBatches {
     batch.join(attempt);
     if (batch.size === max) batch.close();
     return open !== undefined;
+  }
+
+  /** A target's probe is likely to fail, and must not fail other targets' deliveries with it. */
+  #needsOwnBatch(attempt: Attempt): boolean {
+    return attempt.probesTarget || this.#solo.has(attempt.fence.id) || isIsolatedRetry(attempt);
   }
 
   #slowStartSize({ receiver, delivery }: Attempt): number {
@@ -108,17 +117,13 @@ function keyOf({ delivery: { receiverKey } }: Attempt, group: BatchGroup | undef
   return typeof group === "string" ? `${receiverKey}\0${group}` : group ?? receiverKey;
 }
 
-/** A target's probe is likely to fail, and must not fail other targets' deliveries with it. */
-function needsOwnBatch(attempt: Attempt): boolean {
-  return attempt.probesTarget || isIsolatedRetry(attempt);
-}
-
 /**
  * Every fifth attempt runs in its own batch, so that another delivery's error cannot hold it up for long. So does the
- * final retry, so that such an error cannot dead-letter it.
+ * final retry, whose outcome must be its own.
  */
 function isIsolatedRetry({ number, delivery }: Attempt): boolean {
-  return number % ISOLATION_INTERVAL === 0 || (number > 1 && number >= delivery.maxAttempts);
+  const isRetry = number > 1 || !isFirstTry(delivery);
+  return number % ISOLATION_INTERVAL === 0 || (isRetry && number >= delivery.maxAttempts);
 }
 
 function isForBatch({ receiver }: Attempt): boolean {

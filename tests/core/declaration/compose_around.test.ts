@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { type AroundDelivery, composeAround } from "../../../src/declaration/around.ts";
+import { type AroundDelivery, composeAround } from "../../../mod.ts";
 import type { DeliveryContext } from "../../../src/declaration/context.ts";
 
 const ctx = { receiverKey: "stock" } as DeliveryContext;

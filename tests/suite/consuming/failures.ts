@@ -71,11 +71,13 @@ export const failureCases: Cases = {
     );
   },
 
-  "any other returned error is a success, with one warning": async (given) => {
-    const returning = billing(given, () => new RangeError("a secret"));
-    for (const id of ["m1", "m2"]) assert.equal(await receiveMessage(returning, message({ id })), "processed");
-    assert.equal(given.logs.problems().length, 1);
-    assert.match(given.logs.problems()[0]!, /consumer "billing" returned an error, which counts as a success/);
+  "a returned failure parks the message, and rolls its writes back": async (given) => {
+    const failures = [new RangeError("no"), new Response(null, { status: 503 }), [Promise.resolve({ error: "no" })]];
+    for (const [index, failure] of failures.entries()) {
+      const returning = billing(given, async (order, ctx) => (await noting(given)(order, ctx), failure));
+      assert.equal(await receiveMessage(returning, message({ id: `m${index}` })), "parked");
+    }
+    assert.deepEqual(await given.notes(), []);
   },
 
   "parks a failed message and processes it on retry": async (given) => {

@@ -58,6 +58,7 @@ import { ownTransactionCases } from "./firing/own_transaction.ts";
 import { breakerProbeCases } from "./retry/breaker_probes.ts";
 import { throttlingCases } from "./publishing/throttling.ts";
 import { downTargetCases } from "./delivery/down_targets.ts";
+import { sharedErrorCases } from "./delivery/shared_errors.ts";
 import { batchPerTargetCases } from "./delivery/batch_per_target.ts";
 import { pauseCases } from "./delivery/circuit_breaker.ts";
 import { payloadCases } from "./firing/payloads.ts";
@@ -222,6 +223,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "ctx.transaction": ownTransactionCases,
   "ctx.acknowledge": acknowledgeCases,
   batches: batchCases,
+  "errors of a whole batch": sharedErrorCases,
   "batches that linger": lingeringCases,
   leases: leaseCases,
   "failures after the lease": takeoverCases,

@@ -34,7 +34,7 @@ function given(
     batching,
   );
   core.registry.replace("stock.reserve", handler as never);
-  const batches = new OpenBatches(new AttemptTimeouts(), () => Promise.resolve());
+  const batches = new OpenBatches(new AttemptTimeouts(), new Map(), () => Promise.resolve());
   const start = (id: number): Attempt => {
     const { attempt } = attemptOf(core, id);
     batches.join(attempt);

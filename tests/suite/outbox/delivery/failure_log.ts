@@ -67,7 +67,7 @@ export const failureLogCases: Cases = {
     }
     const causes = [
       [{ schema: z.object({}).refine(fail) }, "(RangeError): the event's schema threw"],
-      [{ version: 2, upgrade: fail }, "(PayloadUpgradeFailed): the event's upgrade failed"],
+      [{ version: 2, upgrade: fail }, "(PayloadUpgradeFailed, caused by RangeError): the event's upgrade failed"],
     ] as const;
     for (const [index, [options, cause]] of causes.entries()) {
       const name = `stock${index}`;

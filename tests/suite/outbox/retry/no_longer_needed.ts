@@ -92,36 +92,17 @@ export const noLongerNeededCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { cancelled: 2, succeeded: 2 });
   },
 
-  "cancels one member of a batch, or the whole batch": async (given) => {
+  "cancels one member of a batch": async (given) => {
     const outbox = given.outbox([
       receiver(OrderPlaced, "one", async (_, ctx) => {
         await given.note((await ctx.transaction()).client, "kept");
         ctx.fail(1, paid);
       }, { batch: { max: 3 } }),
-      receiver(OrderPlaced, "whole", async (_, ctx) => {
-        await given.note((await ctx.transaction()).client, "undone");
-        throw paid;
-      }, { batch: { max: 3 } }),
     ]);
     await given.fire(outbox, ...upTo(3).map(order));
-    assert.deepEqual(await deliverPending(outbox), { cancelled: 4, succeeded: 2 });
+    assert.deepEqual(await deliverPending(outbox), { cancelled: 1, succeeded: 2 });
     assert.deepEqual(await given.notes(), ["kept"]);
-    await given.fire(outbox, ...upTo(2).map(order));
-    assert.deepEqual(await deliverPending(outbox), { cancelled: 3, succeeded: 1 });
-    assert.deepEqual(given.logs.problems(), [
-      "warning: receiver whole threw NoLongerNeeded, which cancels all 3 deliveries of its batch. Call " +
-      "ctx.fail(index, new NoLongerNeeded(reason)) for each one that you mean to cancel",
-    ]);
-  },
-
-  "warns when it is returned for a batch of several, but not of one": async (given) => {
-    const outbox = given.outbox([receiver(OrderPlaced, "whole", () => paid, { batch: { max: 3 } })]);
-    await given.fire(outbox, order());
-    assert.deepEqual(await deliverPending(outbox), { cancelled: 1 });
     assertQuiet(given);
-    await given.fire(outbox, ...upTo(2).map(order));
-    assert.deepEqual(await deliverPending(outbox), { cancelled: 2 });
-    assert.match(given.logs.problems().join(), /cancels all 2 deliveries/);
   },
 
   "works in an eager attempt, deliverOne and a task worker": async (given) => {
