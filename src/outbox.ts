@@ -5,6 +5,7 @@ import type { AroundDelivery } from "./declaration/around.ts";
 import type { Tx } from "./declaration/context.ts";
 import type { AnyEventDefinition } from "./declaration/event.ts";
 import { fairLanesOf, type Lanes } from "./declaration/lanes.ts";
+import { requireOrderingKeys } from "./declaration/ordering_keys.ts";
 import type { Receiver } from "./declaration/receiver.ts";
 import { buildRegistry, type Registry } from "./declaration/registry.ts";
 import { resolveSettings, type Settings } from "./declaration/settings.ts";
@@ -81,8 +82,8 @@ export interface CreateOutboxOptions<Client = unknown> {
 /**
  * Creates an outbox that binds receivers to a database.
  *
- * @throws {TypeError | RangeError} for a duplicate receiver key or event name, an unknown option, or a setting out of
- * range
+ * @throws {TypeError | RangeError} for a duplicate receiver key or event name, an ordered receiver whose event has no
+ * key, an unknown option, or a setting out of range
  * @throws {Error} on a Node older than 26
  *
  * @example In memory, for a test
@@ -128,6 +129,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   requireCallable(aroundDelivery, "build the outbox", "aroundDelivery");
   requireCallable(traceContext, "build the outbox", "traceContext");
   requireTasks(registry, tasks);
+  requireOrderingKeys(registry);
   const announcer = (): Announcer => stateOf(core as Core, createAnnouncer);
   const background = new Set<Promise<void>>();
   const housekeeping = new Set<Promise<void>>();

@@ -97,7 +97,7 @@ export interface ReceiverOptions<Payload = any> {
   /**
    * Delivers events with the same key one at a time in delivery id order, across retries and relays. A key waits while
    * its oldest delivery is owed, including during backoff; other keys are unaffected. Each fan-out target is ordered
-   * separately, and events without a key are independent. See `docs/guides/ordering.md`. Default false.
+   * separately. `createOutbox` throws if an event of the receiver has no `key`. See `docs/guides/ordering.md`. Default false.
    */
   readonly ordered?: boolean;
   /**

@@ -1,21 +1,17 @@
 // Builds an event's delivery rows: which receivers and targets get one, and when each is due.
 
 import type { Core } from "../core.ts";
-import { listensTo, listensToAll, type Receiver } from "../declaration/receiver.ts";
+import type { Receiver } from "../declaration/receiver.ts";
 import { show, SURROGATE_ADVICE } from "../util/validation.ts";
 import { isolate } from "../util/async_context.ts";
 import { type Duration, longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/contract/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/contract/records.ts";
-import { logger } from "../util/log.ts";
-import { warnOnce } from "../util/once.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 import { withFrozenPayload } from "../retry/frozen_payload.ts";
-
-const log = logger(["firing"]);
 
 /** An event to build deliveries for. */
 export interface EventWithReceivers {
@@ -69,7 +65,6 @@ export function deliveryRow(
   target: string,
   due: Due,
 ): NewDelivery {
-  if (receiver.policy.ordered && event.key === null) warnIfNeverKeyed(core, receiver);
   return {
     eventId: event.id,
     receiverKey: receiver.key,
@@ -79,20 +74,6 @@ export function deliveryRow(
     dueAt: due.dueAt,
     dueInMs: due.dueInMs,
   };
-}
-
-/** Warns once of an ordered receiver none of whose events declares a key, so that nothing is ordered. */
-function warnIfNeverKeyed(core: Core, receiver: Receiver): void {
-  warnOnce(core, "no ordering key", receiver.key, () => {
-    // A publisher of every event is ordered by default, in case any event has a key.
-    if (receiver.policy.publishes !== undefined && listensToAll(receiver)) return;
-    if (core.registry.events.values().some((event) => event.key && listensTo(receiver, event))) return;
-    log.warn(
-      "receiver {receiver} is ordered, but none of its events has a key, so they may arrive in any order; give event() " +
-        "the option key, or remove ordered",
-      { receiver: receiver.key },
-    );
-  });
 }
 
 /** When a delivery is due: at an instant, after a delay, or immediately if both are null. */

@@ -4,6 +4,7 @@
 import type { Core } from "../core.ts";
 import { PayloadUndecodable } from "../declaration/codec.ts";
 import type { AnyEventDefinition, EventInstance } from "../declaration/event.ts";
+import { requireNoKeyNeeded } from "../declaration/ordering_keys.ts";
 import { encodePayload } from "../declaration/payload.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { decodePayload } from "../declaration/stored_payload.ts";
@@ -97,6 +98,7 @@ export function prepare(
   { cause, dedupeKey, occurredAt }: FireDetails,
 ): Prepared {
   requireUsefulDedupeKey(definition, dedupeKey);
+  if (definition.key === undefined) requireNoKeyNeeded(definition.name, receivers);
   const row: NewEvent = {
     id: uuidv7(),
     name: definition.name,

@@ -16,7 +16,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { drivers, GivenSchema } from "./given.ts";
 
-const Happened = event("role.happened");
+const Happened = event("role.happened", { key: () => crypto.randomUUID() });
 
 /** Creates a role that can write notes but no outbox table. */
 async function lesserRole(given: GivenSchema): Promise<string> {

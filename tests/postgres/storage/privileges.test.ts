@@ -21,7 +21,7 @@ import { retriesWithoutPruning } from "../../suite/consuming/pruning.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 
 const Kept = event<null>("orders.kept");
-const Placed = event<{ n: number }>("orders.placed", { retention: "succeeded" });
+const Placed = event<{ n: number }>("orders.placed", { retention: "succeeded", key: ({ n }) => `order-${n}` });
 
 const needed: Readonly<Record<string, readonly string[]>> = {
   migrations: ["select"],

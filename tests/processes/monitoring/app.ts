@@ -14,7 +14,7 @@ import {
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { message } from "../../suite/consuming/samples.ts";
 
-export const Placed = event<number>("order.placed");
+export const Placed = event<number>("order.placed", { key: (id) => `order-${id}` });
 
 const reject = (): Promise<void> => Promise.reject(new PermanentFailure("No address"));
 

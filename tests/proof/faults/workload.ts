@@ -45,7 +45,7 @@ const Long = event<N>("faults.long");
 const Eager = event<N>("faults.eager", { key: () => "one" });
 const Single = event<N>("faults.single");
 const Later = event<N>("faults.later");
-const Fanned = event<N>("faults.fanned");
+const Fanned = event<N>("faults.fanned", { key: () => crypto.randomUUID() });
 const Chained = event<N>("faults.chained", { key: () => "one" });
 const Gathered = event<N>("faults.gathered");
 

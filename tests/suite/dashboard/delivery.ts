@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  anyEvent,
   deliverPending,
   erase,
   event,
@@ -188,13 +189,14 @@ export function singleDeliveryTests(backend: Backend): void {
       const receivers: Receiver[] = [
         receiver(Placed, "unordered", refuse),
         receiver(Placed, "continues", refuse, { ordered: true }),
-        receiver(Keyless, "keyless", refuse, BLOCKING),
+        receiver(Keyless, "declares", () => {}),
+        receiver(anyEvent, "keyless", (payload) => payload === null && refuse(), BLOCKING),
       ];
       await using shop = await openShop(backend, receivers);
       await fireAll(shop.outbox, [Placed({ id: "a" }), Keyless(null)]);
-      assert.deepEqual(await deliverPending(shop.outbox), { dead: 3 });
+      assert.deepEqual(await deliverPending(shop.outbox), { dead: 3, succeeded: 2 });
       await fireAll(shop.outbox, [Placed({ id: "a" }), Keyless(null)]);
-      for (const query of ["overview", "delivery&id=1", "delivery&id=2", "delivery&id=3"]) {
+      for (const query of ["overview", "delivery&id=1", "delivery&id=2", "delivery&id=5"]) {
         assert.doesNotMatch(await shop.read(query), /block(s|ed) /i, query);
       }
     });

@@ -17,7 +17,7 @@ import { backgroundWork } from "../../support/relay.ts";
 import { dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase } from "../storage/harness.ts";
 import type { Cases } from "./given.ts";
-import { failing, onOrder, order, OrderPlaced } from "./samples.ts";
+import { keyedOrder, KeyedOrderPlaced, onKeyedOrder, onOrder, order, OrderPlaced } from "./samples.ts";
 
 const ENVELOPE = { event_id: "01890a5d-ac96-774b-bcce-b302099a8057", version: 1, payload: { orderId: 1 } };
 
@@ -56,10 +56,10 @@ export const resetCases: Cases = {
     await database.query(`create table ${database.table("notes")} (note text)`);
     await database.query(`insert into ${database.table("notes")} (note) values ('kept')`);
     const outbox = given.outbox([
-      onOrder("stock", () => {}, { ordered: true }),
-      failing("mail", { rateLimit: { max: 1, per: { hours: 1 } } }),
+      onKeyedOrder("stock", () => {}, { ordered: true }),
+      onKeyedOrder("mail", () => Promise.reject(new Error("no luck")), { rateLimit: { max: 1, per: { hours: 1 } } }),
     ], { storage: database.storage });
-    await outbox.joining((join) => database.begin((client) => fire(join(client), order(), { dedupeKey: "1" })));
+    await outbox.joining((join) => database.begin((client) => fire(join(client), keyedOrder(), { dedupeKey: "1" })));
     await deliverPending(outbox);
     await pause(outbox, { receiver: "mail" });
     await receiveMessage(billingOf(outbox), message());
@@ -81,14 +81,14 @@ export const resetCases: Cases = {
 
   "the same test passes twice, with new delivery ids": async (given) => {
     const outbox = given.outbox([
-      onOrder("stock", () => {}, { ordered: true, rateLimit: { max: 1, per: { hours: 1 } } }),
-      onOrder("mail", () => {}, { eager: true }),
+      onKeyedOrder("stock", () => {}, { ordered: true, rateLimit: { max: 1, per: { hours: 1 } } }),
+      onKeyedOrder("mail", () => {}, { eager: true }),
     ]);
     const billing = billingOf(outbox);
     const ids = new Set<string>();
     for (let run = 0; run < 2; run++) {
-      await outbox.transaction((tx) => fire(tx, order(), { dedupeKey: "1" }));
-      await assertFired(outbox, OrderPlaced, { times: 1 });
+      await outbox.transaction((tx) => fire(tx, keyedOrder(), { dedupeKey: "1" }));
+      await assertFired(outbox, KeyedOrderPlaced, { times: 1 });
       assert.equal((await given.row("mail")).status, "succeeded");
       assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
       assert.equal(await receiveMessage(billing, message()), "processed");

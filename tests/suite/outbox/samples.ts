@@ -18,6 +18,18 @@ export function onOrder(
   return receiver(OrderPlaced, key, handler, options);
 }
 
+/** `OrderPlaced` with the key that an ordered receiver needs. An outbox can list only one of the two. */
+export const KeyedOrderPlaced = event<{ orderId: number }>("orders.placed", {
+  key: ({ orderId }) => `order-${orderId}`,
+});
+
+/** An order with this number as its key. */
+export const keyedOrder = (orderId = 1) => KeyedOrderPlaced({ orderId });
+
+/** A receiver of orders that have a key. */
+export const onKeyedOrder: typeof onOrder = (key, handler = () => {}, options = {}) =>
+  receiver(KeyedOrderPlaced, key, handler, options);
+
 /** A receiver that fails each time. */
 export function failing(key: string, options: ReceiverOptions = {}, error: unknown = new Error("no luck")): Receiver {
   return onOrder(key, () => {

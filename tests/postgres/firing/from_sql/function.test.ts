@@ -78,7 +78,7 @@ describe("the SQL function fire", () => {
   });
 
   it("shares dedupe keys with TypeScript", async () => {
-    await using shop = await openShop([recorder([])]);
+    await using shop = await openShop([receiver(Placed, "see", () => {})]);
     const fireTs = (dedupeKey: string) => shop.outbox.transaction((tx) => fire(tx, Placed(1), { dedupeKey }));
     const ids = { ts: await fireTs("ts"), sql: await shop.fireSql(`'orders.placed', '1', dedupe_key => 'sql'`) };
     await assert.rejects(fireTs("sql"), DuplicateEvent);

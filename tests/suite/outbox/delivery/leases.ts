@@ -5,7 +5,7 @@ import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, type RelayClock } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
-import { onOrder, order, StockReserved } from "../samples.ts";
+import { keyedOrder, onKeyedOrder, onOrder, order, StockReserved } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 
 const short = { lease: { milliseconds: 400 } };
@@ -124,7 +124,7 @@ export const leaseCases: Cases = {
   "when the row is lost in the middle of the transaction, the work is undone": async (given) => {
     const deliveries = given.database.table("deliveries");
     const outbox = given.outbox([
-      onOrder("stock", async (_, ctx) => {
+      onKeyedOrder("stock", async (_, ctx) => {
         const { client } = await ctx.transaction();
         await given.note(client, "undone");
         // No claim can take a locked row, so change its owner directly.
@@ -132,7 +132,7 @@ export const leaseCases: Cases = {
         // Ordered receivers do not write their success ahead of the work, so the row can still be updated.
       }, { ordered: true }),
     ]);
-    await given.fire(outbox, order());
+    await given.fire(outbox, keyedOrder());
     assert.deepEqual(await deliverPending(outbox), {});
     assert.deepEqual(await given.notes(), []);
     assert.equal((await given.row()).attempts, 0);

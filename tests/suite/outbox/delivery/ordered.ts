@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  anyEvent,
   createOutbox,
   deliverOne,
   deliverPending,
@@ -231,11 +232,12 @@ export const orderedCases: Cases = {
 
   "events without a key are delivered independently": async (given) => {
     const ran: number[] = [];
-    const walk = receiver(Unkeyed, "walk", ({ n }) => {
+    const walk = receiver(anyEvent, "walk", (step) => {
+      const { n } = step as Step;
       ran.push(n);
       if (n === 1) throw new Error("no luck");
     }, ordered);
-    const outbox = given.outbox([walk]);
+    const outbox = given.outbox([walk], { events: [Keyed, Unkeyed] });
     await given.fire(outbox, ...upTo(3).map((n) => Unkeyed({ key: null, n })));
     assert.deepEqual(await deliverPending(outbox), { failed: 1, succeeded: 2 });
     assert.deepEqual(ran.toSorted(), [1, 2, 3]);
@@ -561,7 +563,7 @@ export const orderedCases: Cases = {
   },
 
   "serialize takes true or false, and an event without a key": async (given) => {
-    const outbox = given.outbox([receiver(Unkeyed, "walk", () => {}, ordered)]);
+    const outbox = given.outbox([receiver(Unkeyed, "walk", () => {})]);
     assert.match(
       (await rejection(fire(outbox, Unkeyed({ key: null, n: 1 }), { serialize: 1 as never }))).message,
       /serialize must be true or false/,

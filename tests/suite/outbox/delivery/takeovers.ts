@@ -14,7 +14,7 @@ import { takeTime } from "../../../support/wait_for.ts";
 import { billing, comeDue, inbox, lapse } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import type { Case, Cases, Given } from "../given.ts";
-import { onOrder, order } from "../samples.ts";
+import { keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
 import { onOrders } from "./batching.ts";
 
 const LEASE_MS = 400;
@@ -104,7 +104,7 @@ function keepsRenewedRow({ ordered = false, parked = false }): Case {
   return async (given) => {
     if (given.oneWriter) return;
     const { storage } = given;
-    await given.fire(given.outbox([onOrder("stock", () => {}, { ordered })]), order());
+    await given.fire(given.outbox([onKeyedOrder("stock", () => {}, { ordered })]), keyedOrder());
     const claim = async (request: typeof REQUEST) =>
       ordered ? (await storage.claimOrdered({ ...request, window: 10 })).rows : await storage.claim(request);
     const { fence } = (await claim(withLease("slow", 1)))[0]!;

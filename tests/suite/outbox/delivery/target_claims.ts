@@ -25,7 +25,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { range } from "../../storage/samples.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
-import { failing, onOrder, order } from "../samples.ts";
+import { failing, keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 
 const ACME = { receiver: "hooks", target: "acme" };
@@ -34,8 +34,8 @@ const nothing = () => {};
 
 /** Fires `count` events, as a release whose receiver has these targets would. */
 async function fireTo(given: Given, targets: string[] | undefined, count: number, ordered = false): Promise<void> {
-  const outbox = given.outbox([onOrder("hooks", nothing, { ordered, ...targets && { targets: () => targets } })]);
-  await given.fire(outbox, ...range(count).map((n) => order(n)));
+  const outbox = given.outbox([onKeyedOrder("hooks", nothing, { ordered, ...targets && { targets: () => targets } })]);
+  await given.fire(outbox, ...range(count).map((n) => keyedOrder(n)));
 }
 
 /** Healthy rows, with and without a target, lie between two parts of a paused target's backlog. */
@@ -46,7 +46,7 @@ async function deliversAroundBacklog(given: Given, ordered: boolean): Promise<vo
     await fireTo(given, ["acme"], 110, ordered);
   };
   let delivered = 0;
-  const outbox = given.outbox([onOrder("hooks", () => void delivered++, { ...both, ordered })]);
+  const outbox = given.outbox([onKeyedOrder("hooks", () => void delivered++, { ...both, ordered })]);
   await pause(outbox, ACME);
   await fireTo(given, ["acme"], 5, ordered);
   await bury();

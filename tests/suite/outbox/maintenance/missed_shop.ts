@@ -88,7 +88,7 @@ export async function follow(outbox: Outbox, text: string): Promise<number> {
   const option = (name: string): string | undefined => new RegExp(`--${name} ([^ \`]+)`).exec(text)?.[1];
   const [since, until] = [option("since"), option("until")].map((time) => time ? new Date(time) : undefined);
   const [allowRepeats, dryRun] = [/ --allow-repeats[ `]/.test(text), text.includes(" --dry-run`")];
-  const options = { events: [option("event")!], since, until, allowRepeats, dryRun };
+  const options = { events: [option("event")!], ...since && { since }, ...until && { until }, allowRepeats, dryRun };
   return (await backfill(outbox, option("receiver")!, options)).added;
 }
 

@@ -14,7 +14,7 @@ import { runOnce } from "../../../../src/relay/run_once.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
-import { failing, onOrder, order } from "../samples.ts";
+import { failing, keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 
 const MAIL = { receiver: "mail" };
@@ -40,14 +40,14 @@ export const pausingCases: Cases = {
   },
 
   "a lane's pause covers receivers added later, and ends separately from theirs": async (given) => {
-    const mail = onOrder("mail", nothing, { lane: "slow", ordered: true });
+    const mail = onKeyedOrder("mail", nothing, { lane: "slow", ordered: true });
     await pause(given.outbox([mail]), { lane: "slow" });
     const outbox = given.outbox([
       mail,
-      onOrder("sms", nothing, { lane: "slow", globalConcurrency: 1 }),
-      onOrder("stock"),
+      onKeyedOrder("sms", nothing, { lane: "slow", globalConcurrency: 1 }),
+      onKeyedOrder("stock"),
     ]);
-    await given.fire(outbox, order(1));
+    await given.fire(outbox, keyedOrder(1));
     await pause(outbox, MAIL);
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
     const { resumed, remaining } = await resume(outbox, { lane: "slow" });

@@ -224,7 +224,7 @@ export const replayCases: Cases = {
     assert.deepEqual(await newDeliveries(given), ["loyalty pending 0", "mail pending 0", "stock pending 0"]);
   },
 
-  "ignores the receiver's scheduled delay": async (given) => {
+  "ignores the receiver's scheduled delay if respectDue is false": async (given) => {
     const ran: string[] = [];
     const expire = onOrder("expire", () => ran.push("expire"), { due: { hours: 48 } });
     const before = given.outbox([expire]);
@@ -232,7 +232,7 @@ export const replayCases: Cases = {
     assert.deepEqual(await deliverPending(before, { now: later({ hours: 49 }) }), { succeeded: 1 });
     const remind = onOrder("remind", () => ran.push("remind"), { due: { hours: 48 } });
     const outbox = given.outbox([expire, remind]);
-    assert.deepEqual(await replayEvents(outbox, ids), { reopened: 1, added: 1 });
+    assert.deepEqual(await replayEvents(outbox, ids, { respectDue: false }), { reopened: 1, added: 1 });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2 });
     assert.deepEqual(ran.sort(), ["expire", "expire", "remind"]);
   },

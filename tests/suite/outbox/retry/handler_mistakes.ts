@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import {
-  anyEvent,
   deliverPending,
   type DeliveryContext,
-  event,
   lazy,
   NoLongerNeeded,
   NotYet,
@@ -152,22 +150,5 @@ export const handlerMistakeCases: Cases = {
   "an on-commit receiver's mistake is logged": async (given) => {
     await given.fire(given.outbox([onOrder("cache", function* () {}, { mode: "on-commit" })]), order());
     assert.match(given.logs.problems().join("\n"), /^[^\n]*cache[^\n]*TypeError[^\n]*$/);
-  },
-
-  "an ordered receiver whose events have no key causes one warning": async (given) => {
-    const outbox = given.outbox([onOrder("ledger", () => {}, { ordered: true })]);
-    await given.fire(outbox, order(1), order(2));
-    assert.equal(given.logs.problems().length, 1);
-    assert.match(
-      given.logs.problems()[0]!,
-      /receiver ledger is ordered, but none of its events has a key.* option key/,
-    );
-  },
-
-  "an event without a key causes no warning if others have one, or for a publisher of all events": async (given) => {
-    const Keyed = event<null>("orders.keyed", { key: () => "one" });
-    await given.fire(given.outbox([receiver([OrderPlaced, Keyed], "both", () => {}, { ordered: true })]), order());
-    await given.fire(given.outbox([publish(inProcessBroker(), anyEvent)], { events: [OrderPlaced] }), order());
-    assert.deepEqual(given.logs.problems(), []);
   },
 };
