@@ -23,7 +23,10 @@ import { explainFrozenPayload } from "../retry/frozen_payload.ts";
 const log = logger(["consuming"]);
 
 /** The settlement of a message that could not be processed. */
-export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>>;
+export type FailureSettlement = Masked<Extract<InboxSettlement, { readonly kind: "parked" | "dead" }>> & {
+  /** Whether the error arose in decoding the payload, and not in the handler. */
+  readonly isUndecoded?: true;
+};
 
 /** Decides the settlement of a failed attempt, with the same backoff, control errors and limits as a delivery. */
 export function decideInboxSettlement(

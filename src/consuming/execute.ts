@@ -217,6 +217,6 @@ export async function prepare(attempt: InboxAttempt): Promise<PrepareResult> {
     const decision = isThrown(error, PayloadUndecodable)
       ? await mismatched(attempt, error)
       : decideInboxSettlement(attempt, error);
-    return { decision, details: { error } };
+    return { decision: { ...decision, isUndecoded: true }, details: { error } };
   }
 }

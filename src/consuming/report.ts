@@ -5,7 +5,7 @@ import { completesWithin } from "../util/timeout.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { InboxMessage } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./consumer.ts";
-import { PayloadUndecodable, PayloadUpgradeFailed } from "../declaration/codec.ts";
+import { PayloadUndecodable } from "../declaration/codec.ts";
 import { isThrown } from "../retry/control_errors.ts";
 import { requireSuccess } from "../retry/returned_value.ts";
 import { awaitsOtherRelease, type FailureSettlement } from "./decide_inbox_settlement.ts";
@@ -64,21 +64,15 @@ export function reportUnprocessed(
   const what = failure === undefined
     ? `did not handle message {message} of {topic}${because === undefined ? "" : " ({because})"}`
     : "failed to handle message {message} of {topic} on attempt {attempt} ({error})";
-  const isUndecodable = isThrown(details.error, PayloadUndecodable);
-  const cause = isUndecodable || isThrown(details.error, PayloadUpgradeFailed)
-    ? `: ${describeDecodeFailure(details.error)}`
-    : "";
+  const isRefusedAgain = failure === undefined && isThrown(details.error, PayloadUndecodable);
+  const cause = settlement.isUndecoded ? `: ${describeDecodeFailure(details.error)}` : "";
   const when = waitMs === undefined ? "later" : "in {duration}";
   const next = outcome === "dead"
     ? IS_DEAD
     : `is parked and will be retried ${when}${failure && !settlement.counted ? NOT_COUNTED : ""}`;
   logFailure(log, consumer, {
     // `awaitOtherRelease` logs one warning for all of its messages, and a refused payload is logged the first time.
-    level: outcome === "dead"
-      ? "error"
-      : awaitsOtherRelease(settlement) || isUndecodable && !failure
-      ? "debug"
-      : "warn",
+    level: outcome === "dead" ? "error" : awaitsOtherRelease(settlement) || isRefusedAgain ? "debug" : "warn",
     template: `consumer {consumer} ${what}${cause}; the message ${next}`,
     properties: {
       consumer: consumer.name,

@@ -8,7 +8,7 @@
  * A lazy schema shows its callbacks only once a value reaches it, so it is patched for the validation, and restored if
  * the whole schema shows none. Otherwise the patches stay, because adding them costs far more than validating does.
  *
- * A rejection can still go unhandled in a compiled schema, and in Zod 4 if another callback throws synchronously.
+ * Before Zod 4.7, a rejection can still go unhandled in a compiled schema.
  *
  * @module
  */
@@ -51,7 +51,7 @@ class Guard {
     if (caller.hasKnownCallback) this.#state = "permanent";
     if (_zod ? patchOf(_zod, "run") : patchOf(part, "_parse")) return;
     if (_zod) {
-      this.#observe(_zod, "run", this.#markHandled, lateChildren);
+      this.#observe(_zod, "run", this.#markChainHandled, lateChildren);
       this.#observe(_zod, "check", this.#markHandled);
       this.#observe(_zod.def, "transform", this.#markHandled);
     } else {
@@ -83,6 +83,12 @@ class Guard {
     if (this.#state === "temporary") this.#state = "permanent";
   };
 
+  /** A Zod 4 container chains on each child's promise, and drops those chains if a later child throws synchronously. */
+  readonly #markChainHandled = (result: unknown): void => {
+    this.#markHandled(result);
+    if (result instanceof Promise) Reflect.defineProperty(result, "then", { value: thenHandled, configurable: true });
+  };
+
   /** Passes each result of a method to `onResult`. Does nothing if the method is missing, read-only or patched. */
   #observe(
     owner: Members | undefined,
@@ -109,6 +115,12 @@ class Guard {
     if (!Object.hasOwn(owner, name)) Reflect.defineProperty(owner, name, { writable: true, configurable: true });
     if (Reflect.set(owner, name, wrapper) && this.#state === "temporary") this.#temporary.push(patch);
   }
+}
+
+function thenHandled(this: Promise<unknown>, ...callbacks: Parameters<Promise<unknown>["then"]>): Promise<unknown> {
+  const chained = Promise.prototype.then.apply(this, callbacks);
+  chained.catch(() => {});
+  return chained;
 }
 
 function patchOf(owner: Members, name: string): Patch | undefined {

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
-import * as v from "valibot";
 import { z } from "zod";
 import {
   consumer,
@@ -15,6 +14,7 @@ import {
   receiveMessage,
   replayMessages,
   retryParked,
+  showMessage,
 } from "@owed/outbox";
 import { libsqlStorage } from "@owed/outbox/libsql";
 
@@ -33,7 +33,7 @@ interface Options extends Partial<ConsumerOptions> {
   readonly read?: (ctx: ConsumerContext) => unknown;
 }
 
-/** Returns what a handler gets, after checking that a replay agrees. Rejects if the message is dead before that. */
+/** Returns what a handler gets, after checking that a replay agrees. Rejects if the message is dead or refused. */
 async function received(message: IncomingMessage, declaration: object = {}, { read, ...options }: Options = {}) {
   await using outbox = createOutbox({ storage: libsqlStorage(createClient({ url: ":memory:" })), receivers: [] });
   const seen: unknown[] = [];
@@ -47,7 +47,9 @@ async function received(message: IncomingMessage, declaration: object = {}, { re
     onDead: ({ reason, error }) => death = `${reason}: ${error}`,
     ...options,
   });
-  await receiveMessage(stats, message);
+  if (await receiveMessage(stats, message) === "parked") {
+    throw new Error(`refused: ${(await showMessage(outbox, "1"))[0]!.lastError}`);
+  }
   if (seen.length === 0) throw new Error(death);
   await replayMessages(outbox, { consumers: ["stats"] });
   assert.deepEqual(await retryParked(stats), ["processed"]);
@@ -57,10 +59,11 @@ async function received(message: IncomingMessage, declaration: object = {}, { re
 
 describe("a long decimal", () => {
   const pair = `{"score":${THIRD},"price":${THIRD}}`;
-  const mixed = z.object({ score: z.number(), price: z.coerce.string() });
+  const mixed = z.object({ score: z.coerce.number(), price: z.string() });
   const expected = { score: ROUNDED, price: THIRD };
+  const REFUSED = /refused: .* more digits than JavaScript holds.*send it as text/;
 
-  it("has the form that the schema accepts, or is a number, in every format", async () => {
+  it("keeps its digits or is refused, in every format", async () => {
     const formats = [
       own(THIRD),
       raw(`{"specversion":"1.0","data":${THIRD}}`),
@@ -69,90 +72,58 @@ describe("a long decimal", () => {
       typed("application/json", THIRD),
     ];
     for (const message of formats) {
-      assert.equal(await received(message), ROUNDED);
-      assert.equal(await received(message, { schema: z.number() }), ROUNDED);
-      assert.equal(await received(message, { schema: z.coerce.string() }), THIRD);
-      assert.equal(await received(message, { schema: z.number().or(z.string()) }), THIRD);
+      await assert.rejects(received(message), REFUSED);
+      await assert.rejects(received(message, { schema: z.number() }), REFUSED);
+      for (const schema of [z.coerce.string(), z.number().or(z.string()), z.unknown(), z.string().catch("")]) {
+        assert.equal(await received(message, { schema }), THIRD);
+      }
     }
   });
 
-  it("is never rounded with exactDecimals", async () => {
+  it("is text without a schema if the consumer sets exactDecimals", async () => {
     assert.equal(await received(own(THIRD), {}, { exactDecimals: true }), THIRD);
-    await assert.rejects(received(own(THIRD), { schema: z.number() }, { exactDecimals: true }), /mismatched/);
+    await assert.rejects(received(own(THIRD), { schema: z.number() }, { exactDecimals: true }), /refused/);
     await assert.rejects(received(own("1"), {}, { exactDecimals: "no" as never }), /must be true or false/);
   });
 
-  it("is rounded only in the fields that need a number", async () => {
-    const valibot = v.object({ score: v.number(), price: v.string() });
-    const schemas = [
-      z.array(mixed),
-      z.array(mixed.refine(() => Promise.resolve(true))),
-      z.array(z.union([z.object({ other: z.string() }), mixed])),
-      v.array(valibot),
-      v.config(v.array(valibot), { abortEarly: true }),
-    ];
-    for (const schema of schemas) {
-      assert.deepEqual(await received(own(`[${Array(40).fill(pair)}]`), { schema }), Array(40).fill(expected));
-    }
-    const schema = z.tuple([z.string(), z.number()]);
-    assert.deepEqual(await received(own(`[${THIRD},${THIRD}]`), { schema }), [THIRD, ROUNDED]);
+  it("is rounded only by a schema that asks for it", async () => {
+    assert.deepEqual(await received(own(`[${pair},${pair}]`), { schema: z.array(mixed) }), [expected, expected]);
   });
 
-  it("passes through an upgrade that renames, computes or mutates", async () => {
-    const upgraded = (upgrade: (old: { a: number }) => unknown, schema?: object) =>
-      received(own(`{"a":${THIRD}}`), { version: 2, upgrade, ...(schema && { schema }) });
-    assert.deepEqual(await upgraded(({ a }) => ({ score: a, price: String(a) }), mixed), expected);
-    assert.deepEqual(await upgraded(({ a }) => ({ score: a + 10, price: a + 10 }), mixed), {
-      score: ROUNDED + 10,
-      price: String(ROUNDED + 10),
-    });
-    assert.equal(await upgraded(({ a }) => a.toFixed(1), z.string()), "33.3");
-    assert.equal(await upgraded((old) => old.a += 10, z.number()), ROUNDED + 10);
-    assert.equal(await upgraded(({ a }) => a + 10), ROUNDED + 10);
-  });
-
-  it("is a number where a schema or an upgrade accepts text but mishandles it", async () => {
+  it("is refused where a schema or an upgrade accepts text but mistakes it", async () => {
     for (const score of [z.number().catch(0), z.number().optional().catch(undefined)]) {
-      assert.deepEqual(await received(own(pair), { schema: mixed.extend({ score }) }), expected);
-      assert.deepEqual(await received(own(`[${THIRD},${THIRD}]`), { schema: z.tuple([score, z.number()]) }), [
-        ROUNDED,
-        ROUNDED,
-      ]);
+      await assert.rejects(received(own(pair), { schema: mixed.extend({ score }) }), REFUSED);
     }
-    assert.deepEqual(await received(own(`[${THIRD}]`), { schema: z.array(z.number()).catch([]) }), [ROUNDED]);
-    assert.deepEqual(await received(own(pair), { schema: z.object({ score: z.number() }).nullable().catch(null) }), {
-      score: ROUNDED,
-    });
     for (const schema of [z.coerce.number(), z.unknown()]) {
-      assert.equal(await received(own(THIRD), { version: 2, upgrade: (a: number) => 10 + a, schema }), 10 + ROUNDED);
+      await assert.rejects(received(own(THIRD), { version: 2, upgrade: (a: number) => 10 + a, schema }), REFUSED);
     }
   });
 
   it("stays exact for a schema that computes a number from its digits", async () => {
     const schema = z.coerce.string().transform((text) => parseInt(text));
     assert.equal(await received(own("0.99999999999999999999"), { schema }), 0);
-    assert.equal(await received(own(THIRD), { schema: z.string().catch("") }), THIRD);
   });
 
-  it("stays exact in a custom decoder unless the schema needs a number", async () => {
+  it("is text in a custom decoder, unless the schema mistakes that", async () => {
     const options: Options = { decode: ({ body }, { parseJson }) => ({ payload: parseJson(body) }) };
     assert.equal(await received(raw(THIRD), {}, options), THIRD);
     assert.deepEqual(await received(raw(pair), { schema: mixed }, options), expected);
+    await assert.rejects(received(raw(THIRD), { schema: z.number().catch(0) }, options), REFUSED);
   });
 
-  it("does not make strings, large integers or keys numbers", async () => {
-    for (const literal of [`"${THIRD}"`, ID, `${ID}.0`, "9.007199254740993e15", "1e400"]) {
-      const message = own(`[${THIRD},${literal}]`);
-      assert.deepEqual(await received(message), [ROUNDED, literal.replaceAll('"', "")]);
-      await assert.rejects(received(message, { schema: z.array(z.number()) }), /mismatched: .* at \[1\] must be/);
-    }
+  it("does not affect the payload if it is the message's key", async () => {
     assert.equal(await received(raw(`{"aggregate_id":${THIRD},"payload":1}`), {}, { read: (ctx) => ctx.key }), THIRD);
   });
 });
 
+it("a large integer is text, which a number's schema refuses", async () => {
+  assert.deepEqual(await received(own(`[0.1,0.10000000000000001,${ID}]`)), [0.1, 0.1, ID]);
+  await assert.rejects(received(own(`[1,${ID}]`), { schema: z.array(z.number()) }), /refused: .* at \[1\] must be/);
+});
+
 describe("JSON under another content type", () => {
   const json = `{"name":"Zoë","score":${THIRD},"id":${ID}}`;
-  const schema = z.object({ name: z.string(), score: z.number(), id: z.coerce.bigint() });
+  const schema = z.object({ name: z.string(), score: z.coerce.number(), id: z.coerce.bigint() });
 
   it("is parsed for a schema that rejects the text or bytes", async () => {
     const types = [
@@ -174,11 +145,11 @@ describe("JSON under another content type", () => {
     assert.deepEqual(await received(typed("image/png", "1"), { schema: z.instanceof(Uint8Array) }), Uint8Array.of(49));
   });
 
-  it("is dead if it is invalid or too deep", async () => {
-    await assert.rejects(received(typed("text/plain", "{}"), { schema }), /mismatched: .* at name must be string/);
-    await assert.rejects(received(typed("text/plain", "{"), { schema }), /mismatched: .* must be object/);
+  it("is refused if it is invalid or too deep", async () => {
+    await assert.rejects(received(typed("text/plain", "{}"), { schema }), /refused: .* at name must be string/);
+    await assert.rejects(received(typed("text/plain", "{"), { schema }), /refused: .* must be object/);
     const deep = typed("text/plain", "[".repeat(500) + "]".repeat(500));
-    await assert.rejects(received(deep, { schema: z.array(z.unknown()) }), /mismatched/);
+    await assert.rejects(received(deep, { schema: z.array(z.unknown()) }), /refused/);
   });
 });
 

@@ -30,7 +30,7 @@ async function assertFailsEverywhere(schema: StandardSchema, payload: Json, endi
   const { rows } = await client.execute(
     "select last_error from owed_deliveries union all select last_error from owed_inbox",
   );
-  const errors = [refusal.message, ...rows.map((row) => row.last_error)];
+  const errors = [refusal.message, ...rows.map((row) => String(row.last_error).split(". It is dead unless")[0])];
   assert.deepEqual(errors.map((text) => text.slice(-ending.length)), [ending, ending, ending]);
   return refusal;
 }

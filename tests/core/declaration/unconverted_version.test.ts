@@ -1,13 +1,12 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, describe, it } from "node:test";
+import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
-import { reset } from "@logtape/logtape";
 import { z } from "zod";
 import {
   type AnyEventDefinition,
   consumer,
   createOutbox,
-  deliverPending,
+  drainOutbox,
   event,
   fire,
   handle,
@@ -15,63 +14,54 @@ import {
   receiveMessage,
   type Receiver,
   receiver,
+  requeueDead,
+  showMessage,
 } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
-import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
 
-const WARNING = "event orders.placed is declared as version 3 with neither a schema nor an upgrade, so a payload of " +
-  "version 2 was passed on unchanged and may lack fields. Add an upgrade, which can return the payload as it is if it " +
-  "still fits. This is logged once per event";
+const ADVICE = /has version 2, and version 3 is declared without an upgrade; add one/;
 
 const Stored = event("orders.placed", { version: 2, topic: "orders" });
 const declare = (options: object = {}) => event("orders.placed", { version: 3, topic: "orders", ...options });
 
-/** Fires two events with one release, and delivers them with the next. */
-async function deliverWith(next: AnyEventDefinition, receiverOf: (declared: AnyEventDefinition) => Receiver) {
+/** Fires an event with one release. Returns a function that opens a later release. */
+async function fired(receiverOf: (declared: AnyEventDefinition) => Receiver) {
   const storage = libsqlStorage(createClient({ url: ":memory:" }));
   await using before = createOutbox({ storage, receivers: [receiverOf(Stored)] });
-  await using after = createOutbox({ storage, receivers: [receiverOf(next)] });
-  await before.transaction(async (tx) => {
-    for (const orderId of [1, 2]) await fire(tx, Stored({ orderId }));
-  });
-  assert.deepEqual(await deliverPending(after), { succeeded: 2 });
+  await before.transaction((tx) => fire(tx, Stored({ orderId: 1 })));
+  return (options?: object) => createOutbox({ storage, receivers: [receiverOf(declare(options))] });
 }
 
 const receipt = (declared: AnyEventDefinition) => receiver(declared, "receipt", () => {});
+const alsoAs = [{ event: event("orders.placed"), from: () => ({}) }];
+const converting = (declared: AnyEventDefinition) => publish(inProcessBroker(), declared, { alsoAs });
 
 describe("an older payload that nothing converts or validates", () => {
-  let logs: Logs;
-  beforeEach(async () => {
-    logs = await recordLogs();
-  });
-  afterEach(() => reset());
+  for (const [name, receiverOf] of Object.entries({ "a receiver": receipt, "alsoAs": converting })) {
+    it(`does not reach ${name} until an upgrade is added`, async () => {
+      const release = await fired(receiverOf);
+      await using mistaken = release();
+      assert.deepEqual(await drainOutbox(mistaken), { dead: 1 });
+      assert.match((await mistaken.storage.findDeliveries({}))[0]!.lastError!, ADVICE);
+      await using fixed = release({ upgrade: (old: unknown) => old });
+      await requeueDead(fixed);
+      assert.deepEqual(await drainOutbox(fixed), { succeeded: 1 });
+    });
+  }
 
-  it("is warned of once when a receiver gets it", async () => {
-    await deliverWith(declare(), receipt);
-    assert.deepEqual(logs.lines("warning"), [WARNING]);
-  });
-
-  it("is warned of once when alsoAs converts it", async () => {
-    const [broker, alsoAs] = [inProcessBroker(), [{ event: event("orders.placed"), from: () => ({}) }]];
-    await deliverWith(declare(), (declared) => publish(broker, declared, { alsoAs }));
-    assert.deepEqual(logs.lines("warning"), [WARNING]);
-  });
-
-  it("is warned of once when a consumer gets it, and not when it is published as it was fired", async () => {
+  it("is published as it was fired, and does not reach a consumer's handler", async () => {
     const broker = inProcessBroker();
-    await deliverWith(declare(), (declared) => publish(broker, declared));
-    assert.deepEqual(logs.lines("warning"), []);
-
-    const storage = libsqlStorage(createClient({ url: ":memory:" }));
-    const billing = consumer("billing", { storage, handlers: { orders: handle(declare(), () => {}) } });
-    for (const message of broker.published) assert.equal(await receiveMessage(billing, message), "processed");
-    assert.deepEqual(logs.lines("warning"), [WARNING]);
+    await using outbox = (await fired((declared) => publish(broker, declared)))();
+    assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
+    const billing = consumer("billing", { outbox, handlers: { orders: handle(declare(), () => {}) } });
+    const message = broker.published[0]!;
+    assert.equal(await receiveMessage(billing, message), "parked");
+    assert.match((await showMessage(outbox, message.id))[0]!.lastError!, ADVICE);
   });
 
-  it("is not warned of with a schema, an upgrade or the same version", async () => {
-    const remedies = [{ schema: z.object({ orderId: z.int() }) }, { upgrade: (old: unknown) => old }, { version: 2 }];
-    for (const options of remedies) await deliverWith(declare(options), receipt);
-    assert.deepEqual(logs.lines("warning"), []);
+  it("is delivered if a schema accepts it", async () => {
+    await using outbox = (await fired(receipt))({ schema: z.object({ orderId: z.int() }) });
+    assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
   });
 });

@@ -44,6 +44,17 @@ for (const [name, zod] of Object.entries({ "Zod 4": z, "Zod 3": z3 as unknown as
       "a lazy schema": zod.lazy(() => zod.string().refine(rejecting)),
     }, (field) => zod.object({ from: field, to: zod.array(field) }));
 
+    it("reports one error if a callback throws while another one's rejection is pending", async () => {
+      const [pending, failing] = [zod.string().refine(rejecting), zod.string().refine(throwing)];
+      const schemas: [StandardSchema, unknown][] = [
+        [zod.object({ pending, failing }), { pending: "a", failing: "b" }],
+        [zod.tuple([pending, failing]), ["a", "b"]],
+        [zod.array(zod.union([zod.array(pending), failing])), [["a"], "b"]],
+      ];
+      for (const [schema, value] of schemas) await assert.rejects(async () => await validate(schema, value), DOWN);
+      await turn();
+    });
+
     it("keeps a synchronous schema synchronous, and calls each callback once", () => {
       const calls: string[] = [];
       const schema = zod.object({
@@ -134,6 +145,12 @@ it("a Zod 4 union keeps Zod's result when an asynchronous member rejects before 
   const { major, minor } = z.core.version;
   if (major === 4 && minor < 7) assert.deepEqual(await result, { value: "a" });
   else await assert.rejects(async () => await result, DOWN);
+  await turn();
+});
+
+it("a compiled schema reports the error of an asynchronous callback only to the caller", async () => {
+  const schema = z.compile(z.object({ from: z.string().refine(rejecting), to: z.string().transform(rejecting) }));
+  await assert.rejects(async () => await validate(schema, { from: "a", to: "b" }), DOWN);
   await turn();
 });
 

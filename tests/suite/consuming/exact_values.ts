@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { consumer, event, handle, PermanentFailure, receiveMessage, replayMessages } from "../../../mod.ts";
-import { again, billing, type Cases, dead, noting } from "./given.ts";
+import { again, billing, type Cases, inbox, noting } from "./given.ts";
 import { message, raw } from "./samples.ts";
 
 const order = (id: string, json: string) => raw(`{"event_id":"${id}","payload":${json}}`);
@@ -44,7 +44,7 @@ export const exactValueCases: Cases = {
     await receiveMessage(reader, order("1", '{"id":9007199254740993,"kg":1,"unused":9007199254740993}'));
     await receiveMessage(reader, order("2", '{"id":1,"kg":9007199254740993}'));
     assert.deepEqual(seen, [9007199254740993n]);
-    assert.deepEqual(await dead(given), ["mismatched 1"]);
+    assert.match((await inbox(given))[1]!.last_error!, /at kg must be number, .* more digits than JavaScript holds/);
   },
 
   "a formerly unreadable message is replayed once, with its own id and topic": async (given) => {

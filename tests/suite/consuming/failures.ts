@@ -1,5 +1,6 @@
 import { Buffer } from "node:buffer";
 import assert from "node:assert/strict";
+import { z } from "zod";
 import {
   type Consumer,
   consumer,
@@ -16,7 +17,20 @@ import { InboxClaims } from "../../../src/consuming/worker.ts";
 import { boundConsumerOf } from "../../../src/consuming/consumer.ts";
 import { claimParked } from "../../../src/consuming/receive_message.ts";
 import { retry } from "../../../src/consuming/retry.ts";
-import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, states, upTo } from "./given.ts";
+import {
+  again,
+  billing,
+  type Cases,
+  comeDue,
+  dead,
+  IMPATIENT,
+  inbox,
+  lapse,
+  noting,
+  states,
+  untilDead,
+  upTo,
+} from "./given.ts";
 import { message, OrderPlaced, raw } from "./samples.ts";
 import { staleStatement } from "../../support/database_errors.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
@@ -178,12 +192,35 @@ export const failureCases: Cases = {
   },
 
   "dead-letters an invalid payload without quoting its value": async (given) => {
-    const consumer = billing(given, noting(given));
-    assert.equal(await receiveMessage(consumer, message({ payload: { order_id: "4111-secret" } })), "dead");
+    const consumer = billing(given, noting(given), IMPATIENT);
+    assert.equal(await receiveMessage(consumer, message({ payload: { order_id: "4111-secret" } })), "parked");
+    await untilDead(given, consumer);
     assert.deepEqual(await dead(given), ["mismatched 1"]);
     const [{ error } = { error: "" }] = await given.storage.inbox.dead({ limit: 1 });
     assert.match(error!, /order_id/);
     assert.doesNotMatch(error! + given.logs.everything, /secret/);
+  },
+
+  "leaves a payload that it rejects to a newer consumer, without using an attempt": async (given) => {
+    const old = billing(given, noting(given), { retry: { maxAttempts: 1 } });
+    assert.equal(await receiveMessage(old, message({ payload: { order_id: "A-1" } })), "parked");
+    assert.deepEqual(await again(given, old), ["parked"]);
+    assert.deepEqual(await states(given), ["parked 0"]);
+    assert.match((await inbox(given))[0]!.last_error!, /at order_id must be .* unless another release accepts it/);
+    assert.equal(given.logs.problems().length, 1);
+    const handlers = { "order.placed": handle(event("order.placed"), () => {}) };
+    assert.deepEqual(await again(given, billing(given, () => {}, { handlers })), ["processed"]);
+  },
+
+  "retries a message whose schema throws": async (given) => {
+    let isDown = true;
+    const schema = z.any().refine(() => isDown ? Promise.reject(new Error("lookup failed")) : true);
+    const handlers = { "order.placed": handle(event("order.placed", { schema }), () => {}) };
+    const consumer = billing(given, () => {}, { handlers });
+    assert.equal(await receiveMessage(consumer, message()), "parked");
+    assert.deepEqual(await states(given), ["parked 1"]);
+    isDown = false;
+    assert.deepEqual(await again(given, consumer), ["processed"]);
   },
 
   "dead-letters a malformed message once and recognizes redeliveries": async (given) => {
@@ -240,7 +277,8 @@ export const failureCases: Cases = {
       })),
     ];
     for (const fields of beside) {
-      assert.equal(await receiveMessage(consumer, raw("", fields)), "dead");
+      // A binary CloudEvent without data is readable, but its payload is invalid.
+      assert.equal(await receiveMessage(consumer, raw("", fields)), "headers" in fields ? "parked" : "dead");
       assert.equal(await receiveMessage(consumer, raw("", fields)), "duplicate");
     }
   },

@@ -8,6 +8,7 @@ import {
   retryParked,
   type Storage,
 } from "../../../mod.ts";
+import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "../outbox/given.ts";
 import { OrderPlaced } from "./samples.ts";
 
@@ -97,6 +98,14 @@ export async function lapse(given: Given): Promise<void> {
 export async function again(given: Given, consumer: Consumer): Promise<string[]> {
   await comeDue(given);
   return await retryParked(consumer, { limit: 1 });
+}
+
+/** Options with which a refused payload waits for another release only until its first retry. */
+export const IMPATIENT: Partial<ConsumerOptions> = { settings: { orphanAfter: { milliseconds: 1 } } };
+
+/** Retries the parked messages of an `IMPATIENT` consumer until one is dead. */
+export async function untilDead(given: Given, consumer: Consumer): Promise<void> {
+  await waitFor(async () => (await again(given, consumer)).includes("dead"), { what: "a dead message" });
 }
 
 /** The ids of dead messages. */

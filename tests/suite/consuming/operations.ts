@@ -9,7 +9,18 @@ import {
   replayMessages,
   retryParked,
 } from "../../../mod.ts";
-import { billing, type Cases, deadIds, type Given, noting, rejection, states, upTo } from "./given.ts";
+import {
+  billing,
+  type Cases,
+  deadIds,
+  type Given,
+  IMPATIENT,
+  noting,
+  rejection,
+  states,
+  untilDead,
+  upTo,
+} from "./given.ts";
 import { message, raw } from "./samples.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 
@@ -17,10 +28,11 @@ import { patientHealthApp } from "../../support/health_app.ts";
 async function withDead(given: Given): Promise<Consumer> {
   const consumer = billing(given, () => {
     throw new PermanentFailure("gone");
-  });
+  }, IMPATIENT);
   for (const order_id of upTo(3)) await receiveMessage(consumer, message({ payload: { order_id } }));
   await receiveMessage(consumer, raw("{"));
   await receiveMessage(consumer, message({ payload: {} }));
+  await untilDead(given, consumer);
   return consumer;
 }
 

@@ -8,9 +8,12 @@ import {
   drainOutbox,
   event,
   type Outbox,
+  publish,
   receiver,
+  requeueDead,
 } from "../../../../mod.ts";
 import type { ManualClock } from "../../../../src/testing/manual_clock.ts";
+import { inProcessBroker } from "../../../../src/testing/mod.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
@@ -38,40 +41,96 @@ async function meeting(outbox: Outbox, clock: ManualClock, { minutes }: { minute
 }
 
 export const decodingCases: Cases = {
-  "an undecodable row is dead at once, and the rest of its batch is delivered": async (given) => {
+  "a drain ends a rejected payload at once, and delivers the rest of its batch": async (given) => {
     const seen: unknown[] = [];
     const before = given.outbox([receiver(loose, "stock", () => {})]);
     await given.fire(before, loose({ orderId: "hunter2" }), loose({ orderId: 2 }), loose({ orderId: 3 }));
     const outbox = given.outbox([receiver(strict, "stock", ({ orderId }) => seen.push(orderId))]);
-    assert.deepEqual(await deliverPending(outbox), { dead: 1, succeeded: 2 });
+    assert.deepEqual(await drainOutbox(outbox), { dead: 1, succeeded: 2 });
     assert.deepEqual(seen, [2, 3]);
     const [row] = await given.rows();
     assert.deepEqual([row!.status, row!.attempts], ["dead", 1]);
     assert.match(row!.lastError!, /^PayloadUndecodable: .*at orderId must be \w+, got a string$/);
   },
 
-  "an asynchronous validation failure dead-letters the row": async (given) => {
+  "a payload that an asynchronous schema rejects uses no attempt": async (given) => {
     const slow = event("orders.placed", {
       schema: z.object({ orderId: z.int().refine(async (n) => await Promise.resolve(n > 1)) }),
     });
     await given.fire(given.outbox([onOrder("stock")]), order(1), order(2));
-    const seen: unknown[] = [];
-    const outbox = given.outbox([receiver(slow, "stock", ({ orderId }) => seen.push(orderId))]);
-    assert.deepEqual(await deliverPending(outbox), { dead: 1, succeeded: 1 });
-    assert.deepEqual(seen, [2]);
+    await deliverPending(given.outbox([receiver(slow, "stock", () => {})]));
+    assert.deepEqual(await given.outcomes(), ["stock failed 0", "stock succeeded 1"]);
   },
 
-  "a schema that throws or rejects dead-letters the row": async (given) => {
-    const broken = (validate: () => never) =>
-      event("orders.placed", { schema: { "~standard": { version: 1, vendor: "broken", validate } } });
-    await given.fire(given.outbox([onOrder("stock")]), order(1));
-    const throwing = broken(() => {
-      throw new Error("broken schema");
-    });
-    assert.deepEqual(await deliverPending(given.outbox([receiver(throwing, "stock", () => {})])), { dead: 1 });
-    await given.fire(given.outbox([onOrder("stock")]), order(2));
-    const rejecting = broken((() => Promise.reject(new Error("broken schema"))) as () => never);
-    assert.deepEqual(await deliverPending(given.outbox([receiver(rejecting, "stock", () => {})])), { dead: 1 });
+  "a new enum value is left to the newer release, by every kind of receiver and in order": async (given) => {
+    const seen: Record<string, string[]> = {};
+    const broker = inProcessBroker();
+    const release = (...states: [string, ...string[]]) => {
+      const schema = z.enum(states);
+      const Changed = event("orders.changed", { version: 2, schema, key: () => "order-1" });
+      const see = (key: string) => (...payloads: string[]) => void (seen[key] ??= []).push(...payloads);
+      const alsoAs = [{ event: event("orders.changed", { topic: "before", schema }), from: (state: string) => state }];
+      const outbox = given.outbox([
+        receiver(Changed, "plain", (state) => see("plain")(state), { maxAttempts: 1 }),
+        receiver(Changed, "batch", (states) => see("batch")(...states), { maxAttempts: 1, batch: { max: 5 } }),
+        receiver(Changed, "ordered", (state) => see("ordered")(state), { maxAttempts: 1, ordered: true }),
+        publish(broker, Changed, { maxAttempts: 1, alsoAs }),
+      ]);
+      return { Changed, outbox };
+    };
+    const [old, next] = [release("paid"), release("paid", "held")];
+    await given.fire(next.outbox, next.Changed("held"), next.Changed("paid"));
+    assert.deepEqual(await deliverPending(old.outbox), { failed: 4, succeeded: 2 });
+    assert.deepEqual(await deliverPending(next.outbox, { now: later({ minutes: 1 }) }), { succeeded: 6 });
+    assert.deepEqual(seen, { plain: ["paid", "held"], batch: ["paid", "held"], ordered: ["held", "paid"] });
+    assert.equal(broker.published.length, 4);
+  },
+
+  "a rejected payload shows its cause, and is dead after orphanAfter although every pass is a new process": async (
+    given,
+  ) => {
+    await given.fire(given.outbox([receiver(loose, "stock", () => {})]), loose({ orderId: "7" }));
+    const passAfter = async (minutes: number): Promise<DeliveryCounts> => {
+      const { outbox, clock } = laterOn(given, [receiver(strict, "stock", () => {})]);
+      // The wait starts at the first rejection, however old the row is.
+      clock.advance({ hours: 5, minutes });
+      return await deliverPending(outbox);
+    };
+    assert.deepEqual(await passAfter(0), { failed: 1 });
+    assert.match((await given.row()).lastError!, /at orderId must be .* unless another release accepts it/);
+    for (const minutes of [5, 10]) assert.deepEqual(await passAfter(minutes), {});
+    assert.deepEqual(await given.outcomes(), ["stock failed 0"]);
+    assert.deepEqual(await passAfter(16), { dead: 1 });
+    assert.match((await given.row()).lastError!, /^PayloadUndecodable: .*got a string$/);
+    await requeueDead(given.outbox([]));
+    assert.deepEqual(await passAfter(20), { failed: 1 });
+  },
+
+  "a newer release's attempt starts the wait of a rejected payload again": async (given) => {
+    const newer = laterOn(given, [receiver(loose, "stock", () => assert.fail("no luck"))]);
+    const old = laterOn(given, [receiver(strict, "stock", () => {})]);
+    await given.fire(given.outbox([receiver(loose, "stock", () => {})]), loose({ orderId: "7" }));
+    for (const { outbox } of [old, newer, old, newer, old]) {
+      for (const { clock } of [old, newer]) clock.advance({ minutes: 20 });
+      assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+    }
+    assert.deepEqual(await given.outcomes(), ["stock failed 2"]);
+  },
+
+  "a schema that throws or rejects is retried": async (given) => {
+    const down = (): never => assert.fail("lookup failed");
+    for (const fail of [down, () => Promise.try(down)]) {
+      await given.database.clear();
+      await given.fire(given.outbox([onOrder("stock")]), order());
+      let calls = 0;
+      const validate = (value: unknown) => ++calls === 1 ? fail() : { value };
+      const Placed = event("orders.placed", { schema: { "~standard": { version: 1, vendor: "flaky", validate } } });
+      assert.deepEqual(await drainOutbox(given.outbox([receiver(Placed, "stock", () => {})])), {
+        failed: 1,
+        succeeded: 1,
+      });
+      assert.deepEqual(await given.outcomes(), ["stock succeeded 2"]);
+    }
   },
 
   "each attempt gets its own deeply frozen payload": async (given) => {
@@ -125,7 +184,7 @@ export const decodingCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
   },
 
-  "an upgrade that throws or returns nothing or a promise dead-letters the row": async (given) => {
+  "an upgrade that throws or returns nothing or a promise fails the attempt": async (given) => {
     const failures = [
       [() => undefined, /must return the payload, it returned undefined/],
       [() => Promise.resolve({}), /it returned a promise/],
@@ -138,7 +197,8 @@ export const decodingCases: Cases = {
       await given.database.clear();
       await given.fire(given.outbox([onOrder("stock")]), order());
       const V2 = event<{ orderId: number }>("orders.placed", { version: 2, upgrade });
-      assert.deepEqual(await deliverPending(given.outbox([receiver(V2, "stock", () => {})])), { dead: 1 });
+      await deliverPending(given.outbox([receiver(V2, "stock", () => {})]));
+      assert.deepEqual(await given.outcomes(), ["stock failed 1"]);
       const { lastError } = await given.row();
       assert.match(lastError!, /"orders\.placed" from version 1 to 2/);
       assert.match(lastError!, reason);

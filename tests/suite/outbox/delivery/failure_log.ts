@@ -53,10 +53,13 @@ export const failureLogCases: Cases = {
   "an undecodable row is logged with the decoder's error": async (given) => {
     await given.fire(given.outbox([onOrder("stock")]), order(Number.MAX_SAFE_INTEGER));
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });
-    await deliverPending(given.outbox([receiver(Stricter, "stock", () => {})]));
+    const outbox = given.outbox([receiver(Stricter, "stock", () => {})]);
+    for (const minutes of [0, 1, 60]) await deliverPending(outbox, minutes ? { now: later({ minutes }) } : {});
+    const failure = "receiver stock failed to handle event orders.placed on attempt 1 of 20 (PayloadUndecodable): " +
+      `the event's schema rejected the payload; delivery ${(await given.row()).id}`;
     assert.deepEqual(given.logs.problems(), [
-      `error: receiver stock failed to handle event orders.placed on attempt 1 of 20 (PayloadUndecodable): ` +
-      `the event's schema rejected the payload; delivery ${(await given.row()).id} is dead and will not be retried`,
+      `warning: ${failure} will be retried in N s, and this attempt does not count`,
+      `error: ${failure} is dead and will not be retried`,
     ]);
     assert.ok(!given.logs.everything.includes(String(Number.MAX_SAFE_INTEGER)));
   },
@@ -66,20 +69,24 @@ export const failureLogCases: Cases = {
       throw new RangeError("s3cret");
     }
     const causes = [
-      [{ schema: z.object({}).refine(fail) }, "(RangeError): the event's schema threw"],
+      [{ schema: z.object({}).refine(fail) }, "(RangeError): the payload could not be decoded"],
       [{ version: 2, upgrade: fail }, "(PayloadUpgradeFailed, caused by RangeError): the event's upgrade failed"],
     ] as const;
     for (const [index, [options, cause]] of causes.entries()) {
       const name = `stock${index}`;
-      await given.fire(given.outbox([onOrder(name)]), order());
+      await given.fire(given.outbox([onOrder(name, () => {}, { maxAttempts: 1 })]), order());
       const Broken = event("orders.placed", { schema: z.object({}), ...options });
       const outbox = given.outbox([receiver(Broken, name, () => {})]);
       assert.deepEqual(await deliverPending(outbox), { dead: 1 });
-      const stock = consumer(name, { outbox, handlers: { orders: handle(Broken, () => {}) } });
+      const stock = consumer(name, {
+        outbox,
+        handlers: { orders: handle(Broken, () => {}) },
+        retry: { maxAttempts: 1 },
+      });
       const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload: {} }));
       assert.equal(await receiveMessage(stock, { topic: "orders", id: null, key: null, headers: {}, body }), "dead");
       assert.deepEqual(given.logs.problems().slice(-2), [
-        `error: receiver ${name} failed to handle event orders.placed on attempt 1 of 20 ${cause}; ` +
+        `error: receiver ${name} failed to handle event orders.placed on attempt 1 of 1 ${cause}; ` +
         `delivery ${(await given.row(name)).id} is dead and will not be retried`,
         `error: consumer ${name} failed to handle message 1 of orders on attempt 1 ${cause}; ` +
         "the message is dead and will not be retried",

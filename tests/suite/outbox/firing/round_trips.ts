@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
-import { deliverPending, event, PayloadRefused, receiver } from "../../../../mod.ts";
+import { deliverPending, drainOutbox, event, PayloadRefused, receiver } from "../../../../mod.ts";
 import { type Cases, type Given, rejection } from "../given.ts";
 
 /** What a receiver is given for this payload. */
@@ -94,7 +94,7 @@ export const roundTripCases: Cases = {
     const Strict = event("round.trip", { schema: z.object({ size: z.enum(["small", "large"]) }) });
     const outbox = given.outbox([receiver(Strict, "watch", () => assert.fail("given an illegal value"))]);
     await assert.rejects(given.fire(outbox, Strict({ size: "huge" as never })), { name: "PayloadRefused" });
-    assert.deepEqual(await deliverPending(outbox), { dead: 1 });
+    assert.deepEqual(await drainOutbox(outbox), { dead: 1 });
     // The error never includes the value, which may be personal data.
     assert.match((await given.row()).lastError!, /^PayloadUndecodable: .*at size must be .* got a string/);
   },
