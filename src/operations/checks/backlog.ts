@@ -13,8 +13,8 @@ import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts"
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 import { orderedReceiversOf } from "../../delivery/fetcher/ordered_claims.ts";
 import { suspectFinding, suspectFindings } from "./crash_suspects.ts";
-import { deferralFindings } from "./deferrals.ts";
 import { hiddenWaitFindings } from "./hidden_waits.ts";
+import { retryFindings } from "./retries.ts";
 import { undeliveredFindings } from "./undelivered.ts";
 
 /** A receiver, and how long its oldest claimable delivery has been due. */
@@ -23,7 +23,7 @@ interface Overdue {
   readonly ms: number;
 }
 
-/** Finds deliveries that are unclaimed, stalled, held, deferred, paused or dead. */
+/** Finds deliveries that are unclaimed, stalled, held, deferred, failing, paused or dead. */
 export async function backlogFindings(core: Core, now: Instant | undefined): Promise<Finding[]> {
   const health = await core.storage.health(now);
   const pauses = await core.storage.pauses.read(now);
@@ -37,7 +37,7 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
     ...waitFindings(working, await suspectFindings(core, health, working, now, pauses)),
     ...await hiddenWaitFindings(core, health, relays, now, pauses.nowMs),
     ...outageFindings(workers, health),
-    ...await deferralFindings(core, health, relays, pauses),
+    ...await retryFindings(core, health, relays, pauses),
     ...blockedWorkerFindings(workers),
     ...staleStatementFindings(workers),
     ...activeIn(core, pauses).map(pauseFinding),

@@ -71,7 +71,7 @@ export async function deferredBacklogs(
 }
 
 /** Whether the relay names another reason for deferring the receiver's deliveries. */
-function reportsOutage(relay: LiveRelay, receiverKey: string): boolean {
+export function reportsOutage(relay: LiveRelay, receiverKey: string): boolean {
   return outagesOf(relay).some(({ name }) => name === receiverKey) ||
     (relay.staleStatements ?? []).includes(receiverKey);
 }

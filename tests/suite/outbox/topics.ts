@@ -70,6 +70,7 @@ import { customerWebhookCases } from "./publishing/customer_webhooks.ts";
 import { webhookCases } from "./publishing/webhooks.ts";
 import { quietCases } from "./operations/quiet.ts";
 import { probeCases } from "./http/probes.ts";
+import { defaultRetryCases } from "./retry/defaults.ts";
 import { partnerOutageCases } from "./retry/partner_outages.ts";
 import { relayCases } from "./relay/relay.ts";
 import { listEventsCases } from "./operations/list_events.ts";
@@ -200,6 +201,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "throttled endpoints": throttlingCases,
   "down targets": downTargetCases,
   "a batch for each target": batchPerTargetCases,
+  "default retries": defaultRetryCases,
   circuitBreaker: partnerOutageCases,
   "circuitBreaker's probes": breakerProbeCases,
   lanes: laneCases,

@@ -1,0 +1,70 @@
+import type { Core } from "../../core.ts";
+import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import type { HealthRecord } from "../../storage/contract/records.ts";
+import { owedCommand } from "../../util/command_line.ts";
+import { dateOf } from "../../util/instant.ts";
+import type { LiveRelay } from "../monitor/workers.ts";
+import { pausedUntilMs } from "../pause.ts";
+import { type DeferredBacklog, deferredBacklogs, type OldestOwed, reportsOutage } from "../summaries/deferrals.ts";
+import { countOf, deliveriesAre, type Finding, formatDuration } from "./finding.ts";
+
+const MAX_NAMED_TARGETS = 5;
+/** Shorter backlogs are common after a passing error, and clear by themselves. */
+const FAILING_AFTER_MS = 5 * 60_000;
+
+/** Finds the receivers that are behind because their deliveries are deferred or keep failing. */
+export async function retryFindings(
+  core: Core,
+  { receivers }: HealthRecord,
+  relays: readonly LiveRelay[],
+  pauses: PauseSnapshot,
+): Promise<Finding[]> {
+  const backlogs = receivers.flatMap(({ receiverKey, oldestOwedSince }) =>
+    oldestOwedSince === null ? [] : [{ receiverKey, sinceMs: dateOf(oldestOwedSince).getTime() }]
+  );
+  const deferred = await deferredBacklogs(core, backlogs, relays, pauses);
+  const unexplained = backlogs.filter(({ receiverKey, sinceMs }) =>
+    pauses.nowMs - sinceMs >= FAILING_AFTER_MS &&
+    !deferred.some((backlog) => backlog.receiverKey === receiverKey) &&
+    !relays.some((relay) => reportsOutage(relay, receiverKey)) &&
+    pausedUntilMs(core, pauses, receiverKey) <= pauses.nowMs
+  );
+  return [...deferred.map(deferralFinding), ...await failureFindings(core, unexplained, pauses.nowMs)];
+}
+
+/** A failing delivery is retried for hours before it is dead, and no other finding shows it until then. */
+async function failureFindings({ storage }: Core, backlogs: readonly OldestOwed[], nowMs: number): Promise<Finding[]> {
+  if (backlogs.length === 0) return [];
+  const failing = await storage.backlog.failing();
+  return backlogs.filter(({ receiverKey }) => failing.has(receiverKey)).map(({ receiverKey, sinceMs }) => {
+    const own = ["--receiver", receiverKey] as const;
+    return {
+      id: "W016",
+      level: "info",
+      what: `receiver "${receiverKey}" is ${formatDuration(nowMs - sinceMs)} behind, and ` +
+        `${deliveriesAre(failing.get(receiverKey)!)} waiting for a retry`,
+      hint: `See the errors with \`${owedCommand("failed", own)}\`, and fix their cause. The deliveries are retried ` +
+        `automatically; to skip their backoff, run \`${owedCommand("retry", own)}\``,
+    };
+  });
+}
+
+function deferralFinding({ receiverKey, targets, waitedMs, cause }: DeferredBacklog): Finding {
+  const hasTargets = targets.length > 0;
+  const command = owedCommand(hasTargets ? "targets" : "failed", ["--receiver", receiverKey]);
+  return {
+    id: "W015",
+    level: "info",
+    what: `deliveries of receiver "${receiverKey}" are being deferred${hasTargets ? ` for ${listOf(targets)}` : ""}, ` +
+      `and the oldest has waited ${formatDuration(waitedMs)}: ${cause}`,
+    hint: `See the errors with \`${command}\`. The deliveries are retried automatically; if the backlog keeps ` +
+      "growing, repair the destination or have its limit raised",
+  };
+}
+
+function listOf(targets: readonly string[]): string {
+  // `requote` recognises a target by the word before it.
+  const named = targets.slice(0, MAX_NAMED_TARGETS).map((target) => `target ${JSON.stringify(target)}`).join(", ");
+  const others = targets.length - MAX_NAMED_TARGETS;
+  return others > 0 ? `${named} and ${countOf(others, "other target")}` : named;
+}
