@@ -15,7 +15,7 @@ export const NOT_COUNTED = ", and this attempt does not count";
 /** The log record of a failure in a receiver or a consumer's handler. */
 export interface FailureRecord {
   readonly level: "debug" | "warn" | "error";
-  /** Its placeholder `{error}` stands for the error's class. */
+  /** Its placeholder `{error}` stands for what `errorType` makes of the error. */
   readonly template: string;
   readonly properties: Properties;
   /** What was thrown, with private values masked. */

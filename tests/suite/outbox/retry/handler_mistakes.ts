@@ -92,35 +92,32 @@ export const handlerMistakeCases: Cases = {
 
   ...Object.fromEntries(
     ([
-      ["an error", new RangeError("a secret")],
-      ["a list with an error", [1, new RetryAfter({ hours: 1 })]],
-      ["a list of promises", [Promise.resolve()]],
-      ["the result of a rejected promise", [{ status: "rejected", reason: new Error("a secret") }]],
-      ["a failed response", new Response(null, { status: 500 })],
-      ["{ data, error } with an error", { data: null, error: { message: "a secret" } }],
-      ["a list of { data, error } with an error", [null, { data: null, error: { message: "a secret" } }]],
-      ["a function", () => {}],
-      ["a module", { [Symbol.toStringTag]: "Module" }],
-    ] as const).map(([name, value]) => [
-      `returning ${name} is a success, with one warning for each receiver`,
+      ["an error", () => new RangeError("a secret"), /^RangeError: a secret/],
+      ["a list with an error", () => [1, new RetryAfter({ hours: 1 })], /^RetryAfter/],
+      ["a list with a rejected promise", () => [Promise.reject(new RangeError("a secret"))], /^RangeError/],
+      ["a failed response", () => new Response("a secret", { status: 500 }), /response with HTTP status 500$/],
+      ["{ data, error }", () => ({ data: null, error: { message: "a secret" } }), /returned a failure: a secret$/],
+      ["a function", () => () => {}, /returned a function, which nothing calls/],
+    ] as const).map(([name, result, error]) => [
+      `returning ${name} fails the attempt, and rolls the writes back`,
       async (given: Given) => {
-        const outbox = given.outbox(Object.values(KINDS).map((declare) => declare(() => value)));
-        for (const id of [1, 2]) {
-          await given.fire(outbox, order(id));
-          await deliverPending(outbox);
-        }
-        assert.deepEqual(await given.outcomes(), [...keys, ...keys].map((key) => `${key} succeeded 1`));
-        const expected = keys.map((key) => `warning: receiver "${key}" returned ${name}, which counts as a success. `)
-          .sort();
-        assert.deepEqual(given.logs.problems().sort().map((line, i) => line.slice(0, expected[i]?.length)), expected);
+        const work: Work = async (ctx) => (await given.note((await ctx.transaction()).client, "written"), result());
+        await assertEach(given, work, "failed 1", error);
+        assert.deepEqual(await given.notes(), []);
         assert.doesNotMatch(given.logs.everything, /a secret/);
       },
     ]),
   ),
 
+  "a returned list of promises is awaited": async (given) => {
+    const write = async (ctx: DeliveryContext) => await given.note((await ctx.transaction()).client, "written");
+    await assertEach(given, (ctx) => [write(ctx).then(() => write(ctx))], "succeeded 1");
+    assert.equal((await given.notes()).length, 2 * keys.length);
+  },
+
   "other returned values are successes, without a warning": async (given) => {
     const unreadable = new Proxy({}, { getPrototypeOf: () => assert.fail("unreadable") });
-    const values = [null, false, "text", [1], new Map().keys(), { error: "data" }, unreadable, new Response(), [{
+    const values = [null, false, "text", [1], new Map().keys(), { id: 1, error: "data" }, unreadable, new Response(), [{
       status: "rejected",
       reason: "out of stock",
     }]];
@@ -134,6 +131,7 @@ export const handlerMistakeCases: Cases = {
       [withCallback, CALLBACK_ERROR],
       [function* () {}, /returned a generator/],
       [() => new PermanentFailure("vetoed"), /^PermanentFailure: vetoed/],
+      [() => [Promise.resolve({ error: "vetoed" })], /returned a failure: vetoed/],
     ];
     for (const [work, error] of mistakes) {
       const outbox = given.outbox([onOrder("inline", (_, ctx) => work(ctx), { mode: "inline" })]);
