@@ -31,7 +31,7 @@ export const defaultRetryCases: Cases = {
       onOrder("task", call, { site: "task" }),
       publish({ name: "bus", send: call }, OrderPlaced),
     ], {
-      tasks: { enqueue: (task) => Promise.resolve(queue.push(task)) },
+      tasks: { enqueue: (task) => Promise.resolve(void queue.push(task)) },
       // Undoes the long backoff that other cases get.
       settings: { backoff: {} },
     });
