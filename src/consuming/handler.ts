@@ -18,7 +18,8 @@ const createdHandlers = new WeakSet<object>();
  * consumer reads, `version` is the newest it supports, and `upgrade` converts older payloads to that version.
  *
  * @param event the consumer's declaration of the event
- * @param work receives the upgraded, validated payload and the message's context
+ * @param work receives the upgraded, validated payload and the message's context; a failure that it returns counts as
+ * thrown
  * @throws {TypeError} if `event` was not created by `event()`, or `work` is not a function
  *
  * @example Two versions, read as one

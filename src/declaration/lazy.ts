@@ -1,6 +1,9 @@
 import type { DeliveryContext } from "./context.ts";
 
-/** A receiver's function. A batch receiver gets an array of payloads and a `BatchContext`. */
+/**
+ * A receiver's function. A batch receiver gets an array of payloads and a `BatchContext`. It fails by throwing, or by
+ * returning a failure such as an `Error`, a response that is not ok or `{ error }`; see `docs/guides/retries.md`.
+ */
 export type Handler<Payload, Client = unknown, Context = DeliveryContext<Client>> = (
   payload: Payload,
   ctx: Context,
