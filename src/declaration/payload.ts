@@ -10,6 +10,16 @@ export interface PayloadLimits {
   readonly maxDepth: number;
 }
 
+/** The parts of a stored event that decoding needs. */
+export interface StoredPayload {
+  /** The event's name. */
+  readonly name: string;
+  /** The version that was fired. */
+  readonly version: number;
+  /** The JSON text. */
+  readonly payload: string;
+}
+
 const encoder = new TextEncoder();
 
 /**

@@ -1,7 +1,7 @@
 import { decodePayload, storedPayload } from "../declaration/stored_payload.ts";
 import { requireConversion } from "../declaration/codec.ts";
 import { type AnyEventDefinition, isEvent, publishedTopic } from "../declaration/event.ts";
-import { encodePayload, type PayloadLimits } from "../declaration/payload.ts";
+import { encodePayload, type PayloadLimits, type StoredPayload } from "../declaration/payload.ts";
 import { rejectUnknownOptions, requireCallable, show } from "../util/validation.ts";
 import type { EventRecord } from "../storage/contract/records.ts";
 import { isBrokerOutage, isThrown } from "../retry/control_errors.ts";
@@ -89,7 +89,7 @@ export type ConvertedPayloads = ReadonlyMap<AlsoAs, string>;
  * @throws the error from `from` or from schema validation, or a `TypeError` if `from` returns undefined or a promise
  */
 export async function convertPayloads(
-  event: EventRecord,
+  event: StoredPayload,
   definition: AnyEventDefinition,
   others: readonly AlsoAs[],
   limits: PayloadLimits,
@@ -127,7 +127,7 @@ export function otherVersionsOf(own: Version, payloads: ConvertedPayloads): Vers
 }
 
 async function convertPayload(
-  { name, payload, version }: EventRecord,
+  { name, payload, version }: StoredPayload,
   definition: AnyEventDefinition,
   { event, from }: AlsoAs,
   limits: PayloadLimits,

@@ -22,6 +22,7 @@ const CURRENT_FOR_MS = 5 * 60_000;
 const REFUSALS: ReadonlyMap<string, string> = new Map([
   ["RetryAfter", "throttled or asked to wait (RetryAfter)"],
   ["TopicUnavailable", "a topic is unavailable (TopicUnavailable)"],
+  ["PayloadUndecodable", "a payload waits for a release that accepts it (PayloadUndecodable)"],
 ]);
 
 /** A receiver whose destination, or some of whose targets, defer deliveries and are behind. */

@@ -3,6 +3,7 @@ import { z } from "zod";
 import {
   anyEvent,
   assertFired,
+  checkOutbox,
   deliverPending,
   type DeliveryCounts,
   drainOutbox,
@@ -100,6 +101,10 @@ export const decodingCases: Cases = {
     assert.match((await given.row()).lastError!, /at orderId must be .* unless another release accepts it/);
     for (const minutes of [5, 10]) assert.deepEqual(await passAfter(minutes), {});
     assert.deepEqual(await given.outcomes(), ["stock failed 0"]);
+    const operator = laterOn(given, [receiver(strict, "stock", () => {})]);
+    operator.clock.advance({ hours: 5, minutes: 10 });
+    const findings = await checkOutbox(operator.outbox);
+    assert.match(findings.find(({ id }) => id === "W015")!.what, /waits for a release that accepts it/);
     assert.deepEqual(await passAfter(16), { dead: 1 });
     assert.match((await given.row()).lastError!, /^PayloadUndecodable: .*got a string$/);
     await requeueDead(given.outbox([]));
