@@ -14,6 +14,7 @@ import type { TaskBackend } from "./declaration/task.ts";
 import { Announcer } from "./maintenance/announcer.ts";
 import { Declarer } from "./maintenance/declarer.ts";
 import { claimEager, prepareEager } from "./delivery/eager.ts";
+import { declareRouter } from "./delivery/router.ts";
 import { commitWatcherOf } from "./firing/commit_watcher.ts";
 import { joinTransactions } from "./firing/joining.ts";
 import { ownTransaction } from "./firing/own_transaction.ts";
@@ -26,6 +27,7 @@ import type { Upkeep } from "./maintenance/upkeep.ts";
 import { describeOldRuntime } from "./util/runtime_version.ts";
 import { Observers } from "./util/observers.ts";
 import { completeStorage } from "./storage/contract/backend.ts";
+import { ROUTER_KEY } from "./storage/contract/routing.ts";
 import { DatabaseCheck } from "./storage/connection/database_check.ts";
 import type { Storage } from "./storage/contract/storage.ts";
 import { Liveness } from "./util/liveness.ts";
@@ -59,9 +61,12 @@ export interface CreateOutboxOptions<Client = unknown> {
    * them in `withOrm`.
    */
   readonly storage: Storage<Client> & { "for an ORM's transactions, pass withOrm(storage, adapter)"?: never };
-  /** All receivers. Use the same list in the firing process and in the relay. */
+  /**
+   * All of the application's receivers, or none. An outbox without any is a plain producer: it fires its `events`, and
+   * a relay routes them to the receivers that the relay lists.
+   */
   readonly receivers: readonly Receiver<Client>[];
-  /** Events that no receiver names. This does not replace `receivers`: one that is not listed here gets nothing. */
+  /** Events that no receiver names. A plain producer lists all that it fires. */
   readonly events?: readonly AnyEventDefinition[];
   /** See {@linkcode Settings}. */
   readonly settings?: Settings;
@@ -121,7 +126,7 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
   }
   const storage = completeStorage(options.storage);
   const resolved = resolveSettings(settings);
-  const registry = buildRegistry(receivers as readonly Receiver[], events);
+  const registry = buildRegistry(receivers as readonly Receiver[], events, declareRouter());
   const { app = DEFAULT_APP, release = "" } = options;
   requireName(app, "build the outbox", "app");
   if (options.release !== undefined) requireName(release, "build the outbox", "release");
@@ -181,7 +186,9 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
 
 function createAnnouncer(core: Core): Announcer {
   const { storage, identity, registry, settings, clock } = core;
-  const announcement = { ...identity, receivers: registry.durableKeys };
+  const announcement = registry.isPlainProducer
+    ? { app: ROUTER_KEY, release: "", receivers: [ROUTER_KEY] }
+    : { ...identity, receivers: registry.durableKeys };
   return new Announcer(storage, announcement, settings.orphanAfterMs, clock, new Declarer(core));
 }
 

@@ -7,6 +7,7 @@ import type { DeliveryMatch } from "../storage/contract/event_log.ts";
 import { exitCodes, UsageError } from "./exit_codes.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import type { App } from "./open_app.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 
 const MAX_LISTED_IDS = 5;
 
@@ -41,7 +42,7 @@ export async function requireKnown(app: App, receivers: readonly string[], what:
   if (receivers.length === 0) return;
   const { durableKeys } = coreOf(app.outbox, what).registry;
   const allowed = app.kind === "tables" ? (await namesIn(app)).receivers : durableKeys;
-  const unknown = receivers.find((key) => !allowed.includes(key));
+  const unknown = receivers.find((key) => !allowed.includes(key) && key !== ROUTER_KEY);
   if (unknown === undefined) return;
   const lacks = app.kind === "tables"
     ? "no process has registered that key, and nothing is owed to it"

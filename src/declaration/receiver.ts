@@ -209,6 +209,11 @@ export function isIntake(receiver: Receiver): boolean {
   return !listensToAll(receiver) && eventsNamedBy(receiver).length === 0;
 }
 
+/** Whether firing an event runs code of this receiver that reads the payload. */
+export function readsWhenFired({ policy }: Receiver): boolean {
+  return policy.mode !== "durable" || policy.targets !== undefined || typeof policy.due === "function";
+}
+
 /** Whether a value was made by {@linkcode receiver}. */
 export function isReceiver(value: unknown): value is Receiver {
   return typeof value === "object" && value !== null && declared.has(value);

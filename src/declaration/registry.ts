@@ -10,6 +10,12 @@ export interface Registry {
   readonly receivers: ReadonlyMap<string, Receiver>;
   /** An event's receivers in listing order, including `anyEvent` receivers. */
   receiversOf(eventName: string): readonly Receiver[];
+  /** Whether it has events but no receivers, and so leaves it to a relay to route the events that it fires. */
+  readonly isPlainProducer: boolean;
+  /** The receiver that routes the events of plain producers. It is not listed, and needs one that is. */
+  readonly router: Receiver | undefined;
+  /** The receiver that runs the deliveries with this key: a listed one, or the router. */
+  find(key: string): Receiver | undefined;
   /** Keys of the durable receivers. */
   readonly durableKeys: readonly string[];
   /** Keys of the ordered receivers. */
@@ -23,6 +29,8 @@ export interface Registry {
    * @throws {RangeError} naming the key and the operation, `what`
    */
   requireDurable(keys: readonly string[] | undefined, what: string): void;
+  /** Like `requireDurable`, but also accepts the router's key. */
+  requireRunnable(keys: readonly string[] | undefined, what: string): void;
   /** Replaces a receiver's handler, for tests. */
   replace(key: string, handler: Receiver["handler"]): void;
 }
@@ -32,7 +40,11 @@ export interface Registry {
  *
  * @throws {TypeError} for a value that is not a receiver or event, or a duplicate receiver key or event name
  */
-export function buildRegistry(listed: readonly Receiver[], more: readonly AnyEventDefinition[]): Registry {
+export function buildRegistry(
+  listed: readonly Receiver[],
+  more: readonly AnyEventDefinition[],
+  router?: Receiver,
+): Registry {
   if (!Array.isArray(listed)) throw new TypeError("Cannot build the outbox: receivers must be an array");
   if (!Array.isArray(more)) throw new TypeError("Cannot build the outbox: events must be an array");
   const events = new Map<string, AnyEventDefinition>();
@@ -48,6 +60,9 @@ export function buildRegistry(listed: readonly Receiver[], more: readonly AnyEve
       throw new TypeError(
         `Cannot build the outbox: receivers must hold what receiver() returned${otherCopyHint(receiver)}`,
       );
+    }
+    if (receiver.key === router?.key) {
+      throw new TypeError(`Cannot build the outbox: the receiver key "${receiver.key}" is reserved; choose another`);
     }
     const other = receivers.get(receiver.key);
     if (other === receiver) {
@@ -73,24 +88,32 @@ export function buildRegistry(listed: readonly Receiver[], more: readonly AnyEve
   // Built after all events are known, so `anyEvent` receivers also get events listed after them.
   const byEvent = new Map(events.keys().map((name) => [name, listening(name)]));
   const durableKeys = listed.filter((r) => r.policy.mode === "durable").map((r) => r.key);
+  const ownRouter = listed.length > 0 ? router : undefined;
   return {
     events,
     receivers,
     receiversOf: (name) => byEvent.get(name) ?? [],
+    isPlainProducer: listed.length === 0 && events.size > 0,
+    router: ownRouter,
+    find: (key) => receivers.get(key) ?? (key === ownRouter?.key ? ownRouter : undefined),
     durableKeys,
     orderedKeys: listed.filter((r) => r.policy.ordered).map((r) => r.key),
     hasLimits: listed.some((r) => r.policy.limits !== undefined),
-    requireDurable: (keys = [], what) => {
-      if (!Array.isArray(keys)) throw new TypeError(`Cannot ${what} receivers: expected a list of keys`);
-      const unknown = keys.find((key) => !durableKeys.includes(key));
-      if (unknown === undefined) return;
-      throw new RangeError(`Cannot ${what} receiver "${unknown}": the outbox lists no durable receiver of that key`);
-    },
+    requireDurable: (keys, what) => requireAmong(durableKeys, keys, what),
+    requireRunnable: (keys, what) => requireAmong(router ? [...durableKeys, router.key] : durableKeys, keys, what),
     replace: (key, handler) => {
       receivers.set(key, Object.freeze({ ...receivers.get(key)!, handler }));
       for (const name of events.keys()) byEvent.set(name, listening(name));
     },
   };
+}
+
+function requireAmong(allowed: readonly string[], keys: readonly string[] | undefined, what: string): void {
+  if (keys === undefined) return;
+  if (!Array.isArray(keys)) throw new TypeError(`Cannot ${what} receivers: expected a list of keys`);
+  const unknown = keys.find((key) => !allowed.includes(key));
+  if (unknown === undefined) return;
+  throw new RangeError(`Cannot ${what} receiver "${unknown}": the outbox lists no durable receiver of that key`);
 }
 
 function addEvent(events: Map<string, AnyEventDefinition>, event: AnyEventDefinition): void {

@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { ClaimedDelivery } from "../storage/contract/records.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import type { ClaimOnlyRequest } from "../storage/contract/storage.ts";
 import type { Instant } from "../util/instant.ts";
 import { WriteOutage } from "../util/write_outage.ts";
@@ -120,7 +121,7 @@ export class DeliveryPipeline implements Disposable {
     // A transaction may see outdated pauses, which must not reach other pipelines.
     const pauses = this.pauses = within ? new PauseCache(core, within) : shared.pauses;
     const admission = this.admission = new Admission(resolved, {
-      receivers: registry.receivers,
+      receivers: { get: registry.find },
       fairLanes,
       // A pipeline that claims only by id, as eager delivery does, must not use up receivers' turns in a relay.
       rotation: options.receivers ? shared.rotation : new Rotation(),
@@ -216,6 +217,7 @@ export class DeliveryPipeline implements Disposable {
     if (now - (this.#claimingSince ??= now) >= this.#core.settings.leaseMs / 3) await this.#yieldToLeaseHolders();
     const refreshing = this.pauses.refreshForClaim();
     if (refreshing) await this.#claims.follow(refreshing);
+    if (this.pauses.hasSeenUnrouted) admission.serve(ROUTER_KEY);
     const limit = Math.min(size, admission.claimLimitAfterLapse);
     const plan = planClaims(admission, limit, claimsAhead, only);
     const fetched = await this.#claims.follow(this.fetcher.fetch(plan, limit));

@@ -22,6 +22,8 @@ export interface AfterCommit {
   readonly eventName: string;
   /** Whether any delivery was written for it. */
   readonly owed: boolean;
+  /** Whether a plain producer fired it, and has counted it. */
+  readonly isRouted?: boolean;
   readonly eagerKeys: readonly string[];
   readonly onCommit: readonly OnCommitCall[];
   /** If user code set savepoints in this transaction, the event may have been rolled back despite the commit. */
@@ -78,7 +80,7 @@ function needsOnlyWake({ eagerKeys, onCommit }: AfterCommit): boolean {
 }
 
 function reportFired(core: Core, fired: readonly AfterCommit[]): void {
-  core.observers.current?.fired?.(fired.map((one) => one.eventName));
+  core.observers.current?.fired?.(fired.filter((one) => !one.isRouted).map((one) => one.eventName));
 }
 
 function wake(core: Core, fired: readonly AfterCommit[]): void {

@@ -8,6 +8,7 @@ import { type Duration, longDuration } from "../util/duration.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import { orderKeyOf } from "../storage/contract/keys.ts";
 import type { NewDelivery, NewEvent } from "../storage/contract/records.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
@@ -22,6 +23,7 @@ export interface EventWithReceivers {
 
 /** Fast path for `buildDeliveries`. Returns null if any durable receiver has `due` or `targets`. */
 export function immediateDeliveries(core: Core, { row, receivers }: EventWithReceivers): NewDelivery[] | null {
+  if (core.registry.isPlainProducer && row.suppressedReason === null) return [routerRow(core, row)];
   const deliveries: NewDelivery[] = [];
   for (const receiver of receivers) {
     const { mode, due, targets } = receiver.policy;
@@ -55,6 +57,12 @@ export async function buildDeliveries(
     }
   }
   return deliveries;
+}
+
+/** Builds the row that asks a relay to route an event; see `storage/contract/routing.ts`. */
+function routerRow({ settings }: Core, { id, name, key }: NewEvent): NewDelivery {
+  const { maxAttempts } = settings;
+  return { eventId: id, receiverKey: ROUTER_KEY, target: name, maxAttempts, orderKey: key, ...DUE_NOW };
 }
 
 /** Builds the row for one receiver and target. */

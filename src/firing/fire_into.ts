@@ -103,13 +103,20 @@ function keysOf(rows: readonly NewEvent[]): string[] {
   return [...new Set(rows.map(({ key }) => key).filter((key) => key !== null))];
 }
 
-/** Schedules the wake-up, eager deliveries and on-commit receivers of a written event. */
-export function registerAfterCommit(scope: TxScope, { row, receivers, decoded, isOwed }: Prepared): void {
+/**
+ * Schedules the wake-up, eager deliveries and on-commit receivers of a written event. The deliveries of a routed event
+ * are never eager, because the relay that routes it may not serve their lanes.
+ */
+export function registerAfterCommit(
+  scope: TxScope,
+  { row, receivers, decoded, isOwed }: Prepared,
+  isRouted: boolean = false,
+): void {
   let eagerKeys: string[] | undefined;
   let onCommit: OnCommitCall[] | undefined;
   for (const receiver of receivers) {
     const { mode, eager } = receiver.policy;
-    if (mode === "durable" && eager && isOwed) (eagerKeys ??= []).push(receiver.key);
+    if (mode === "durable" && eager && isOwed && !isRouted) (eagerKeys ??= []).push(receiver.key);
     if (mode !== "on-commit") continue;
     const call = () => new InlineContext(scope.core, row, receiver.key, undefined).run(receiver, decoded);
     const privateValues = (): string[] => storedPrivateValues(scope.core.registry, row);
@@ -119,6 +126,7 @@ export function registerAfterCommit(scope: TxScope, { row, receivers, decoded, i
     eventId: row.id,
     eventName: row.name,
     owed: isOwed,
+    isRouted,
     firedIn: scope.storageTx,
     eagerKeys: eagerKeys ?? NONE,
     onCommit: onCommit ?? NONE,

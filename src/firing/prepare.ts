@@ -6,7 +6,7 @@ import { PayloadUndecodable } from "../declaration/codec.ts";
 import type { AnyEventDefinition, EventInstance } from "../declaration/event.ts";
 import { requireNoKeyNeeded } from "../declaration/ordering_keys.ts";
 import { encodePayload } from "../declaration/payload.ts";
-import type { Receiver } from "../declaration/receiver.ts";
+import { readsWhenFired, type Receiver } from "../declaration/receiver.ts";
 import { decodePayload } from "../declaration/stored_payload.ts";
 import { PayloadRefused } from "../errors.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
@@ -150,8 +150,10 @@ function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
   if (core.registry.events.get(definition.name) !== definition) {
     const advice = core.registry.events.has(definition.name)
       ? `it has another declaration of that name, so declare the event once and import it. ${RELOAD_ADVICE}`
-      : "list all of its receivers here, as in the relay, because a receiver gets only the events of processes that " +
-        "list it. Only if no process has a receiver for it, list it in events";
+      : core.registry.isPlainProducer
+      ? "list it in events"
+      : "list all of its receivers here, as in the relay, or list no receivers at all and name it in events. Only if no " +
+        "process has a receiver for it, add it to events beside the other receivers";
     throw new TypeError(`Cannot fire "${definition.name}": this outbox does not declare it; ${advice}`);
   }
   return definition;
@@ -160,9 +162,7 @@ function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
 /** Whether firing this event runs code that reads its payload. */
 export function needsDecoding(definition: AnyEventDefinition, receivers: readonly Receiver[]): boolean {
   return definition.schema !== undefined || definition.key !== undefined ||
-    receivers.some(({ policy }) =>
-      policy.mode !== "durable" || policy.targets !== undefined || typeof policy.due === "function"
-    );
+    receivers.some(readsWhenFired);
 }
 
 function requireUsefulDedupeKey(definition: AnyEventDefinition, dedupeKey: string | undefined): void {

@@ -1,5 +1,6 @@
 import { versions } from "node:process";
 import type { Core } from "../core.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import type { AttemptOutcome, AttemptReport } from "../util/observers.ts";
 import { currentTime, type GaugeSnapshot } from "../operations/monitor/monitoring.ts";
 import { VERSION } from "../version.ts";
@@ -176,7 +177,7 @@ export class Metrics {
   }
 
   #label(receiverKey: string): string {
-    return this.#core.registry.receivers.has(receiverKey) ? receiverKey : UNLISTED;
+    return this.#core.registry.receivers.has(receiverKey) || receiverKey === ROUTER_KEY ? receiverKey : UNLISTED;
   }
 }
 

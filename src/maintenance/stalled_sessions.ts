@@ -12,9 +12,10 @@ const log = logger(["storage"]);
  */
 export async function endStalled(core: Core): Promise<void> {
   const { registry, storage } = core;
-  const limits = registry.durableKeys.map((key) => {
+  const keys = registry.router ? [...registry.durableKeys, registry.router.key] : registry.durableKeys;
+  const limits = keys.map((key) => {
     // The same timeout that the receiver's transactions set on the server.
-    return [key, timeoutOf(core, registry.receivers.get(key)) ?? UNLIMITED_MS];
+    return [key, timeoutOf(core, registry.find(key)) ?? UNLIMITED_MS];
   });
   if (limits.length > 0) await logEndedSessions(storage.endStalled(Object.fromEntries(limits)));
 }

@@ -7,6 +7,7 @@ import { deliverPending } from "../delivery/deliver_pending.ts";
 import { sweeperOf, sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { missedEventWatchOf } from "../maintenance/missed_events.ts";
 import { tasksOf } from "../maintenance/tasks.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 
 /** The result of one delivery and maintenance pass. */
@@ -96,5 +97,6 @@ async function runPass(
 /** Milliseconds until another pass would find work, given the pauses and limits of receivers and their targets. */
 async function nextDue(core: Core): Promise<number | null> {
   using pipeline = new DeliveryPipeline(core, { worker: workerName(undefined), concurrency: 1, exhaustive: true });
-  return await pipeline.fetcher.nextDue(core.registry.durableKeys);
+  const { durableKeys } = core.registry;
+  return await pipeline.fetcher.nextDue(pipeline.pauses.hasSeenUnrouted ? [...durableKeys, ROUTER_KEY] : durableKeys);
 }

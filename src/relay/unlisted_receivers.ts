@@ -1,6 +1,7 @@
 import type { Core } from "../core.ts";
 import { foreignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/contract/intake.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import { logger } from "../util/log.ts";
 import { hasWarned, warnOnce } from "../util/once.ts";
 import { roundMsOf } from "../maintenance/tasks.ts";
@@ -18,7 +19,7 @@ export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
   const { storage, registry, clock, identity } = core;
   // After an outage, other processes need time to announce their receivers again.
   if (core.announcingForMs() < roundMsOf(core) / 2) return;
-  const unlisted = (await storage.strangers(registry.durableKeys, UNLISTED_AFTER_MS, clock.now()))
+  const unlisted = (await storage.strangers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
     .filter((key) => !hasWarned(core, "unlisted", key));
   if (unlisted.length === 0) return;
   const foreign = foreignReceivers(await storage.applications.lastAnnouncements("relay"), identity.app);

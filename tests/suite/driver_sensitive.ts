@@ -13,6 +13,7 @@ export const DRIVER_SENSITIVE = {
     "firing outside a transaction",
     "joining",
     "two databases",
+    "plain producers",
     "round trips",
     "inline receivers",
     "on-commit receivers",

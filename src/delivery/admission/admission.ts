@@ -39,7 +39,7 @@ export interface AdmissionOptions {
 
 /** What the policy reads from outside. None of it does I/O. */
 export interface AdmissionInputs extends ReceiverInputs {
-  readonly receivers: ReadonlyMap<string, Receiver>;
+  readonly receivers: Pick<ReadonlyMap<string, Receiver>, "get">;
   isPaused(receiverKey: string, target?: string): boolean;
   hasPausedTarget(receiverKey: string): boolean;
   /** How many more rows fit into the receiver's open batches. Such rows need no slot of their own. */
@@ -68,7 +68,7 @@ export class Admission {
   readonly inputs: AdmissionInputs;
   readonly slots: SlotPool;
   /** The receivers for which this pipeline plans claims. */
-  readonly served: readonly ReceiverState[];
+  readonly served: ReceiverState[];
   /**
    * Maps each failed attempt that is still being recorded to the circuit that it will then suspend. Nothing
    * on that circuit starts in the meantime.
@@ -101,6 +101,12 @@ export class Admission {
   /** The states that have been created, by receiver key. */
   get states(): ReadonlyMap<string, ReceiverState> {
     return this.#states;
+  }
+
+  /** Plans claims for one more receiver, unless it does already. No slot is reserved for it. */
+  serve(key: string): void {
+    const state = this.stateOf(key);
+    if (!this.served.includes(state)) this.served.push(state);
   }
 
   /** Returns the receiver's state, which is created on first use. */

@@ -8,7 +8,7 @@ import { explainFrozenPayload } from "../../retry/frozen_payload.ts";
 const SUCCEEDED: Outcome = Object.freeze({ kind: "succeeded" });
 
 /**
- * Failing a member of a batch with this error releases its claim without using an attempt. Only `sql_intake.ts` does
+ * Failing a member of a batch with this error releases its claim without using an attempt. Only `routing_batch.ts` does
  * so, for an event that must wait for an earlier one with the same ordering key.
  */
 export class OutOfTurn extends Error {

@@ -93,7 +93,7 @@ export class DurableContext implements AttemptContext, FiringSource {
   get event(): EventRecord {
     return this.#attempt.delivery.event;
   }
-  /** For the SQL intake; see {@linkcode IntakeDelivery}. */
+  /** For the SQL intake and the router; see {@linkcode IntakeDelivery}. */
   get predecessorId(): string | undefined {
     return (this.#attempt.delivery as IntakeDelivery).predecessorId;
   }

@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { PayloadUndecodable } from "../../declaration/codec.ts";
 import { decodePayload } from "../../declaration/stored_payload.ts";
-import { isIntake, type Receiver } from "../../declaration/receiver.ts";
+import { isIntake, readsWhenFired, type Receiver } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
 import { isThrown } from "../../retry/control_errors.ts";
 import { rejectedForMs } from "../../retry/rejected_payload.ts";
@@ -65,6 +65,8 @@ function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown
   if (isIntake(receiver)) return decodeForIntake(core, event);
   const definition = core.registry.events.get(event.name)!;
   const { publishes } = receiver.policy;
+  // Each delivery that the router adds decodes for itself.
+  if (receiver === core.registry.router && !core.registry.receiversOf(event.name).some(readsWhenFired)) return;
   // A publisher sends the stored text, so it decodes only to make other versions.
   if (publishes) return publishes.convert?.(event, definition, core.settings.payload);
   return decodePayload(definition, event.payload, event.version);

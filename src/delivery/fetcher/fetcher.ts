@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import type { Fence } from "../../storage/contract/settlement.ts";
 import { type ClaimSize, isFilled, remainingAfter, shareOf } from "../../storage/sql/claimed.ts";
 import { columnsOf } from "../../storage/sql/settle.ts";
@@ -17,6 +18,7 @@ import type { ClaimCursors } from "./claim_cursors.ts";
 import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
 import { claimHeads, orderedReceiversOf } from "./ordered_claims.ts";
+import { RoutingClaims } from "./routing_claims.ts";
 import { TargetClaims, type TargetClaimsDependencies } from "./target_claims.ts";
 import { withoutForeignReceivers } from "./foreign_receivers.ts";
 
@@ -65,6 +67,7 @@ export class Fetcher {
   readonly #core: Core;
   readonly #options: FetcherOptions & FetcherDependencies;
   readonly #targets: TargetClaims;
+  readonly #routing: RoutingClaims;
   /** Undefined unless `circuitBreaker` applies to one of the receivers. */
   readonly #breakers: BreakerClaims | undefined;
   /** Undefined if claims are exhaustive, because this lookup ignores rows that are due after the next poll. */
@@ -78,6 +81,7 @@ export class Fetcher {
     this.#core = core;
     this.#options = options;
     this.#targets = new TargetClaims(core, options);
+    this.#routing = new RoutingClaims(core, options);
     const { served, options: { countsEveryFailure } } = options.admission;
     if (!countsEveryFailure && served.some(({ receiver }) => receiver?.policy.circuitBreaker)) {
       this.#breakers = new BreakerClaims(core, {
@@ -124,6 +128,8 @@ export class Fetcher {
           results.set(claim, taken.concat(rows));
           used.set(budget, (used.get(budget) ?? 0) + rows.length);
           left = remainingAfter(left, rows);
+          // The router takes one batch at a time.
+          if (claim.kind === "routing") continue;
           // A relay does not repeat a claim by target. The policy has not seen these rows yet, so it would allocate the
           // same slots to their targets again.
           if ((exhaustive || claim.kind !== "targets") && isFilled(size, rows)) filled.push(claim);
@@ -191,6 +197,7 @@ export class Fetcher {
   ): Promise<ClaimedDelivery[]> {
     const { worker, ignoreBackoff = false, exhaustive = false, cursors, keyCursor: cursor, within } = this.#options;
     if (kind === "targets") return await this.#targets.claim(keys[0]!, size, taken);
+    if (kind === "routing") return await this.#routing.claim(size.limit);
     const request = { worker, ...size, ignoreBackoff, now: this.#options.now() };
     if (kind === "ordered") {
       const expectsRows = keys.some((key) =>
@@ -256,7 +263,7 @@ export class Fetcher {
     // only if this process was able to announce for the whole period.
     if (this.#core.announcingForMs() < orphanAfterMs) return { rows: [], sentAt };
     await pauses.refreshForClaim();
-    const unlisted = await storage.strangers(registry.durableKeys, orphanAfterMs, now());
+    const unlisted = await storage.strangers([...registry.durableKeys, ROUTER_KEY], orphanAfterMs, now());
     // Events fired from SQL are never orphaned: they have no other delivery, and wait for a release that accepts them.
     if (unlisted.includes(INTAKE_KEY)) log.warn(`events fired from SQL are waiting. ${INTAKE_ADVICE}`);
     const active = pauses.unpaused(unlisted, now()).filter((key) => key !== INTAKE_KEY && !pauses.hasPausedTarget(key));
@@ -304,6 +311,7 @@ export class Fetcher {
       (oldest.length === 0 ? null : await storage.nextDue(oldest, now(), cursors?.positions)) ?? Infinity,
       (ordered.length === 0 ? null : await storage.nextDueInOrder(ordered, now())) ?? Infinity,
       await this.#targets.nextDue(keysOf("targets")),
+      keysOf("routing").length === 0 ? Infinity : await this.#routing.nextDue(),
     );
   }
 
@@ -315,6 +323,10 @@ export class Fetcher {
   /** Returns whether the attempt's settlement may have made a row claimable sooner than expected. */
   onRecorded({ settlement, receiver, delivery, handOver }: Attempt): boolean {
     if (settlement && settlement.kind !== "succeeded" && !columnsOf(settlement).completes) return true;
+    if (delivery.receiverKey === ROUTER_KEY) {
+      this.onNotified();
+      return true;
+    }
     if (!receiver?.policy.ordered || handOver === "done") return false;
     this.#targets.remember(delivery);
     return true;

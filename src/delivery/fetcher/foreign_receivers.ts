@@ -1,6 +1,7 @@
 import type { Core } from "../../core.ts";
 import type { LastAnnouncement } from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 
@@ -32,8 +33,8 @@ export async function withoutForeignReceivers(core: Core, unserved: readonly str
  * together.
  */
 export function foreignReceivers(announcements: readonly LastAnnouncement[], app: string): Map<string, string> {
-  // The SQL function fire() announces the intake under an app of that name, which is no application.
-  const newestFirst = announcements.filter((one) => one.app !== INTAKE_KEY)
+  // The intake and the router are announced under apps of their own names, which are no applications.
+  const newestFirst = announcements.filter((one) => one.app !== INTAKE_KEY && one.app !== ROUTER_KEY)
     .sort((a, b) => Number(b.lastSeen - a.lastSeen));
   const byApp = Map.groupBy(newestFirst, (one) => one.app);
   const owners = new Map<string, string>();

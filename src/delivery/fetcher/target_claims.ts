@@ -10,15 +10,13 @@ import { leaseOf } from "../attempt/attempt.ts";
 import type { Limiter, TargetQuotas } from "../limits/limiter.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import { assignSkippedOrderKeys } from "./missing_order_keys.ts";
-import { type FinderContext, TargetFinder } from "./target_finder.ts";
+import { END_OF_TIME, type FinderContext, TargetFinder } from "./target_finder.ts";
 import { MAX_CANDIDATES } from "./target_set.ts";
 
 /** How many empty claims a relay makes for one receiver before it serves the others. */
 const MAX_ROUNDS = 16;
 /** The ordering keys that a claim may scan, shared among its targets. */
 const SCANNED_KEYS = 256;
-/** A search at this time counts rows in backoff as due. */
-const END_OF_TIME: Instant = BigInt(Date.UTC(9999, 0)) * 1000n;
 
 /** The collaborators of {@linkcode TargetClaims}. */
 export interface TargetClaimsDependencies {

@@ -13,6 +13,8 @@ const log = logger(["delivery"]);
 
 /** How many of a receiver's due rows one read returns. */
 export const RECENT_ROWS = 100;
+/** A search at this time counts rows in backoff as due. */
+export const END_OF_TIME: Instant = BigInt(Date.UTC(9999, 0)) * 1000n;
 /** Targets per step of a sweep. */
 export const SWEEP_WINDOW = 1_000;
 /** How far a partial read looks back beyond the previous read, because rows may commit late. */

@@ -28,6 +28,7 @@ export class PauseCache {
   #failedAt = -Infinity;
   #mayBeResumed = false;
   #reading: Promise<void> | undefined;
+  #hasSeenUnrouted = false;
   #readsSent = 0;
   #latestRead = 0;
 
@@ -37,12 +38,23 @@ export class PauseCache {
     this.#maxAgeMs = Math.min(core.settings.pollMs, MAX_AGE_MS);
   }
 
+  /**
+   * Whether any read has found an event of a plain producer. Each read looks for one until then, so that an application
+   * without plain producers needs no statement for routing.
+   */
+  get hasSeenUnrouted(): boolean {
+    return this.#hasSeenUnrouted;
+  }
+
   /** Reads the pauses now. */
   async reload(): Promise<void> {
-    const { storage, clock } = this.#core;
+    const { storage, clock, registry } = this.#core;
     const read = ++this.#readsSent;
     this.#mayBeResumed = false;
-    const snapshot = await storage.pauses.read(clock.now(), this.#within);
+    const looksForUnrouted = registry.router !== undefined && !this.#hasSeenUnrouted;
+    const snapshot = await storage.pauses.read(clock.now(), this.#within, looksForUnrouted);
+    // A storage wrapper may not pass the question on.
+    if (looksForUnrouted && snapshot.hasUnrouted !== false) this.#hasSeenUnrouted = true;
     // A read that was sent later has already returned, so this result is out of date.
     if (read < this.#latestRead) return;
     this.#latestRead = read;

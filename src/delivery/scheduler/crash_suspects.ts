@@ -38,7 +38,7 @@ export class CrashSuspects {
   includes({ lapses, receiverKey, fence }: ClaimedDelivery): boolean {
     const { settings: { maxLapses }, registry } = this.#core;
     // Without a receiver, no handler runs.
-    return isCrashSuspect(lapses, maxLapses) && registry.receivers.has(receiverKey) &&
+    return isCrashSuspect(lapses, maxLapses) && registry.find(receiverKey) !== undefined &&
       this.#cleared.get(fence.id) !== lapses;
   }
 

@@ -16,6 +16,7 @@ import { isInboxLocked, lastingLocks, namingLocks, withLockFinding } from "./loc
 import { messageFindings } from "./messages.ts";
 import { HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NOTE, standbyFindings } from "./standby.ts";
 import { missedEventFindings } from "../missed/report.ts";
+import { unroutedFindings } from "./unrouted.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -134,6 +135,7 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, core),
+    ...await unroutedFindings(core, inspection, declarations),
     ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),
     // These are only `info`, so the verdict need not wait for them.

@@ -4,18 +4,23 @@ import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { AnnouncedReceiver, Inspection, OwedCount } from "../../storage/contract/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** Finds mismatches between owed deliveries, local declarations and other processes' receivers. */
 export function receiverFindings(inspection: Inspection, { registry, settings, identity: { app } }: Core): Finding[] {
   const listed = new Set(registry.durableKeys);
   const since = inspection.now - BigInt(settings.orphanAfterMs) * 1000n;
   // Uses the same cutoff as the relay's orphan detection.
-  const running = inspection.announced.filter(({ app, lastSeen }) => lastSeen > since && app !== INTAKE_KEY);
+  const running = inspection.announced.filter(({ app, lastSeen }) =>
+    lastSeen > since && app !== INTAKE_KEY && app !== ROUTER_KEY
+  );
+  // `unrouted.ts` reports the others.
+  const owing = inspection.owing.filter(({ receiverKey }) => receiverKey !== ROUTER_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);
   return [
-    ...orphanFindings(inspection, listed, elsewhere, app),
-    ...eventFindings(inspection.owing, registry.events, elsewhere),
-    ...[...elsewhere].map(([key, by]) => elsewhereFinding(key, by, app, inspection)),
+    ...orphanFindings({ ...inspection, owing }, listed, elsewhere, app),
+    ...eventFindings(owing, registry.events, elsewhere),
+    ...registry.isPlainProducer ? [] : [...elsewhere].map(([key, by]) => elsewhereFinding(key, by, app, inspection)),
     ...absentFindings(registry.durableKeys, running.filter((one) => one.app === app), inspection),
   ];
 }

@@ -10,6 +10,7 @@ import { activeIn, affects, describePause, pausedUntilMs } from "../pause.ts";
 import { describeWait, type LiveRelay, liveRelays, suspendedUntil } from "../monitor/workers.ts";
 import { shellWord } from "../../util/command_line.ts";
 import { otherReleaseNeeded } from "./other_release.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
@@ -111,7 +112,8 @@ function notDue({ status, availableAt, dueAt, claimedAt }: DeliveryRecord, nowMs
 
 async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Promise<Waiting | undefined> {
   const policy = registry.receivers.get(row.receiverKey)?.policy;
-  if (policy && !policy.ordered) return undefined;
+  // Which earlier events the router waits for depends on the relay.
+  if ((policy && !policy.ordered) || row.receiverKey === ROUTER_KEY) return undefined;
   const ahead = await storage.backlog.predecessor(row.id, policy?.onDead === "block");
   if (!ahead) return undefined;
   const message = ahead.isDead
@@ -122,6 +124,7 @@ async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Prom
 
 function undeclared({ registry }: Core, key: string): Waiting | undefined {
   if (registry.durableKeys.includes(key)) return undefined;
+  if (key === ROUTER_KEY) return { reason: "queued", message: "to be routed by a relay that declares its event" };
   const message = "due, but its receiver is not listed here; use the application that lists it to see more";
   return { reason: "undeclared", message };
 }

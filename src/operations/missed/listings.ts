@@ -119,7 +119,7 @@ function lackedUntilMs(listing: StoredListing, firing: readonly DatedProfile[]):
   const oldestFirst = firing.filter(({ events }) => events.includes(listing.eventName))
     .sort((a, b) => a.seenAtMs - b.seenAtMs);
   const latest = new Map(oldestFirst.map((profile) => [profile.app, profile]));
-  const lacking = [...latest.values()].filter((profile) => !lists(profile, listing));
+  const lacking = [...latest.values()].filter((profile) => !profile.isPlainProducer && !lists(profile, listing));
   return Math.max(0, ...lacking.map(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS));
 }
 

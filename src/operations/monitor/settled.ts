@@ -2,7 +2,9 @@ import { realSleep } from "../../util/clock.ts";
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
-import { requireValidOptions } from "../shared/filters.ts";
+import { requireKeys, requireValidOptions } from "../shared/filters.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** The final status of a delivery. */
 export interface SettledDelivery {
@@ -30,10 +32,11 @@ const MAX_POLL_MS = 250;
  * running relay the wait never ends.
  *
  * @param eventId what `fire` returned
- * @returns each delivery's final status, in creation order. With `keepSettled: false`, successes are omitted.
+ * @returns each delivery's final status, in creation order. With `keepSettled: false`, successes are omitted. An
+ * event that could not be routed has only its delivery to `owed.route`.
  * @throws the reason of the signal when it aborts first
  * @throws {TypeError} for an invalid event id
- * @throws {RangeError} for a receiver that is not registered
+ * @throws {RangeError} for a receiver that is not registered, unless the outbox is a plain producer
  * @throws the database's error if a query fails
  *
  * @example Wait briefly for a stock reservation
@@ -62,7 +65,8 @@ export async function settled(
   requireValidOptions(options, ["receivers", "signal"], "wait for deliveries");
   const { receivers, signal } = options;
   requireEventId(eventId, "wait for deliveries");
-  core.registry.requireDurable(receivers, "wait for");
+  if (core.registry.isPlainProducer) requireKeys(receivers, "wait for deliveries");
+  else core.registry.requireDurable(receivers, "wait for");
   for (let wait = MIN_POLL_MS;; wait = Math.min(wait * 2, MAX_POLL_MS)) {
     signal?.throwIfAborted();
     const rows = await rowsOf(core, eventId, receivers);
@@ -78,7 +82,11 @@ async function rowsOf(
   receivers: readonly string[] | undefined,
 ): Promise<DeliveryRecord[]> {
   const rows = await core.storage.findDeliveries({ eventId });
-  return receivers === undefined ? rows : rows.filter((row) => receivers.includes(row.receiverKey));
+  return rows.filter(({ receiverKey, status }) => {
+    // Until an event is routed, one delivery stands for those of all its receivers.
+    if ((receiverKey === ROUTER_KEY || receiverKey === INTAKE_KEY) && status !== "succeeded") return true;
+    return receivers?.includes(receiverKey) ?? receiverKey !== ROUTER_KEY;
+  });
 }
 
 type Settled = DeliveryRecord & { readonly status: SettledDelivery["status"] };

@@ -196,6 +196,7 @@ class BackfillRun {
     const { includeSuppressed, dryRun } = this.#options;
     const records = await this.#core.storage.findEvents({ ids: headers.map(({ id }) => id) });
     const byId = new Map(records.map((event) => [event.id, event]));
+    const unrouted = await this.#core.storage.routing.unrouted([...byId.keys()]);
     const batch: BatchEntry[] = [];
     let rows = 0;
     for (const header of headers) {
@@ -203,8 +204,9 @@ class BackfillRun {
       const cursor = this.#receiver.policy.ordered ? cursorOf(header) : id;
       const event = byId.get(id);
       if (event === undefined || isErased(event)) continue; // pruned or erased since the scan
-      if (isSuppressed && !includeSuppressed) {
-        this.#totals.suppressed++;
+      // The router gives an unrouted event its deliveries.
+      if (unrouted.has(id) || (isSuppressed && !includeSuppressed)) {
+        if (isSuppressed) this.#totals.suppressed++;
         batch.push({ eventId: id, cursor, deliveries: [] });
         continue;
       }

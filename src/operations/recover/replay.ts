@@ -69,7 +69,8 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
  *
  * For an ordered receiver, reopened deliveries keep their order, and added ones follow them.
  *
- * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped.
+ * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped, and so are
+ * those that wait to be routed.
  * @returns how many deliveries were reopened and how many were added
  * @throws {TypeError} for a malformed event id
  * @throws {RangeError} for a receiver that the outbox does not list; nothing is changed
@@ -151,7 +152,10 @@ async function reopeningsOf(
   for (const ids of pagesOf(eventIds)) {
     signal?.throwIfAborted();
     for (const header of await eventLog.headers(ALL_EVENTS, { ids }, ids.length)) headers.set(header.id, header);
+    const unrouted = await core.storage.routing.unrouted(ids);
     for (const event of await core.storage.findEvents({ ids })) {
+      // The router is about to give it its deliveries.
+      if (unrouted.get(event.id)?.isOwed) continue;
       const header = headers.get(event.id);
       if (header === undefined) continue; // committed after the replay began
       const firedAt = respectDue ? header.recordedAt : undefined;

@@ -60,7 +60,7 @@ const OPERATION = "requeue dead deliveries";
 export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = {}): Promise<Requeued> {
   const core = coreOf(outbox, OPERATION);
   requireBulkOptions(options, OPERATION);
-  core.registry.requireDurable(options.receivers, "requeue what is owed to");
+  core.registry.requireRunnable(options.receivers, "requeue what is owed to");
   const requeue = (batch: readonly EndedRecord[]): Promise<number> =>
     core.storage.operations.requeue(batch.map(({ id }) => id), core.clock.now());
   return { requeued: await changeInBatches(core, OPERATION, selection(core, options), requeue, options) };

@@ -57,7 +57,7 @@ export async function retryNow(outbox: Outbox, options: RetryNowOptions = {}): P
   const core = coreOf(outbox, OPERATION);
   requireBulkOptions(options, OPERATION, ["includeScheduled"]);
   requireFlag(options.includeScheduled, OPERATION, "includeScheduled");
-  core.registry.requireDurable(options.receivers, "retry what is owed to");
+  core.registry.requireRunnable(options.receivers, "retry what is owed to");
   const { operations } = core.storage;
   const retry = (batch: readonly Selected[]): Promise<number> => operations.retry(batch, core.clock.now());
   return { retried: await changeInBatches(core, OPERATION, selection(core, options), retry, options) };

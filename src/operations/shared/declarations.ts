@@ -23,6 +23,8 @@ export interface Profile {
   readonly isRetentionSet: boolean;
   /** Whether pruning is off and no retention is set, so that the application may want its events for ever. */
   readonly keepsEvents?: boolean;
+  /** Set if a relay routes its events. Release 0.9.0 gives them no deliveries if it lists no receivers. */
+  readonly isPlainProducer?: true;
   readonly events: readonly string[];
   /** The durable receivers, with the events that each gets. */
   readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
@@ -97,6 +99,7 @@ export function profileOf({ registry, settings, isRetentionSet }: Declarant): Pr
     retentionMs: settings.retentionMs,
     isRetentionSet,
     keepsEvents: !settings.prune && !isRetentionSet,
+    ...registry.isPlainProducer && { isPlainProducer: true },
     events,
     receivers: registry.durableKeys.toSorted().map((key) => ({
       key,
@@ -175,6 +178,8 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
 }
 
 function routesOf({ registry }: Declarant): Declaration[] {
+  // The relay that routes the events declares the routes.
+  if (registry.isPlainProducer) return [];
   return [...registry.events.keys()].map((eventName) => {
     const receivers = registry.receiversOf(eventName).toSorted((a, b) => a.key < b.key ? -1 : 1);
     const receiverKeys = receivers.filter(({ policy }) => policy.mode === "durable").map(({ key }) => key);

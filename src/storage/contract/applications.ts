@@ -28,6 +28,13 @@ export interface DeclarationRecord extends Declaration {
   readonly lastSeen: Instant;
 }
 
+/** The names of the events for which some relay or pass lists a durable receiver. */
+export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
+  const listings = records.filter(({ kind }) => kind === LISTING)
+    .map(({ definition }): { eventName: string; hasEnded?: true } => JSON.parse(definition));
+  return new Set(listings.filter(({ hasEnded }) => !hasEnded).map(({ eventName }) => eventName));
+}
+
 /** When any release of an application last announced a receiver. */
 export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
 

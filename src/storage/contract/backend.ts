@@ -22,6 +22,7 @@ import type { StorageMissedEvents } from "./missed_events.ts";
 import type { CancelFilter, StorageOperations } from "./operations.ts";
 import type { StoragePauses } from "./pauses.ts";
 import type { NewDelivery } from "./records.ts";
+import type { StorageRouting } from "./routing.ts";
 import type { StorageSamples } from "./samples.ts";
 import { NO_STANDBY, type StorageStandby } from "./standby.ts";
 import type { Migration, Storage, StorageFailover, StorageTransaction } from "./storage.ts";
@@ -69,6 +70,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
   readonly missedEvents: StorageMissedEvents;
+  readonly routing: StorageRouting;
   readonly failover: StorageFailover;
   readonly standby: StorageStandby;
   /** Records successes of ordered deliveries, and claims the next row of each key if `claimOrdered` would. */
@@ -77,6 +79,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   stepsWithWork(search: CleanupSearch): Promise<readonly CleanupStep[]>;
   /** Whether a write has just timed out on another connection's lock of the file. Sends nothing. SQLite only. */
   isFileLocked(): boolean;
+  /** Locks stored events until `tx` ends, and adds those of these deliveries that have no row. Skips erased events. */
+  addDeliveries(tx: StorageTransaction, deliveries: readonly NewDelivery[], now?: Instant): Promise<void>;
   /** Completes events that were fired from SQL, and adds their deliveries. Skips erased events. Postgres only. */
   acceptEvents(
     tx: StorageTransaction,
@@ -200,6 +204,7 @@ const FALLBACKS: Members<Backend> = {
   },
   applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
   missedEvents: { coverage: answer([]), find: answer([]), otherRecipients: answer([]) },
+  routing: { unrouted: answer(new Map()) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   standby: {
     inspect: answer(NO_STANDBY),
@@ -208,6 +213,7 @@ const FALLBACKS: Members<Backend> = {
     guard: (_, write) => write(),
   },
   isFileLocked: () => false,
+  addDeliveries: unsupported("addDeliveries"),
   acceptEvents: unsupported("acceptEvents"),
 };
 

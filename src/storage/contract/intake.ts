@@ -18,7 +18,7 @@ export const INTAKE_ADVICE = "Add sqlIntake() from @owed/outbox/sql-intake to th
 export const INTAKE_BATCH_SIZE = 100;
 
 /**
- * A claimed delivery to the intake. It is the first owed delivery of its ordering key, or a "follower": a later one
+ * A claimed delivery to the intake, or to the router. It is the first owed delivery of its ordering key, or a "follower": a later one
  * that was claimed with it, so that one batch can accept many events of a key.
  */
 export interface IntakeDelivery extends ClaimedDelivery {

@@ -33,12 +33,18 @@ export interface PauseSnapshot {
   readonly records: readonly PauseRecord[];
   /** The time of the read, in milliseconds since 1970. */
   readonly nowMs: number;
+  /** Whether any event of a plain producer waits to be routed. Present only if the read asked for it. */
+  readonly hasUnrouted?: boolean;
 }
 
 /** Stores pauses. */
 export interface StoragePauses {
-  /** Reads all records. Returns none before the migration that adds pauses. */
-  read(now?: Instant, within?: StorageTransaction): Promise<PauseSnapshot>;
+  /**
+   * Reads all records. Returns none before the migration that adds pauses.
+   *
+   * @param looksForUnrouted also finds `hasUnrouted`, in the same statement
+   */
+  read(now?: Instant, within?: StorageTransaction, looksForUnrouted?: boolean): Promise<PauseSnapshot>;
   /** Writes a record if its stored version is still `version`, which is 0 for a new one. Returns whether it did. */
   compareAndSet(record: PauseRecord): Promise<boolean>;
 }

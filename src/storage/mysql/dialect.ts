@@ -132,6 +132,11 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     blocking: escapedSql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
     owedToTarget: (receiverKey, digest) =>
       escapedSql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,
+    owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
+      escapedSql`${deliveries} delivery force index (target_ordered)
+        where ${isOwedToTarget("delivery", receiverKey, digest)}
+          and delivery.target_key in (${keys})
+          and delivery.id <= ${BigInt(lastId)}`,
     deliveries: deliveriesByIds,
     unsuccessful: deliveriesByIds,
     search,

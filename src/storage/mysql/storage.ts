@@ -41,7 +41,7 @@ import { claimNamedInOrder, claimOrdered, claimTargetsInOrder } from "./ordering
 import { retract } from "./statements/fire.ts";
 import { pruneTargets } from "./statements/prune_targets.ts";
 import { mysqlRunner } from "./runner.ts";
-import { reopen } from "./statements/reopen.ts";
+import { addMissing, reopen } from "./statements/reopen.ts";
 import { rolesScript } from "./roles.ts";
 import type { MysqlSession } from "./session.ts";
 import { renew, settle, settleIn, type SettleOptions } from "./settle.ts";
@@ -131,6 +131,10 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
 
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
     await retract(MysqlTransaction.of(tx).sessionFor("retract the events"), this.#tables, eventIds);
+  }
+
+  async addDeliveries(tx: StorageTransaction, deliveries: readonly NewDelivery[], now?: Instant): Promise<void> {
+    await addMissing(MysqlTransaction.of(tx).sessionFor("add deliveries"), this.#tables, deliveries, now);
   }
 
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {

@@ -189,6 +189,20 @@ export function postgresDialect(owed: string): Dialect {
           and delivery.completed_at is null
           and delivery.target_digest is not null
           and delivery.target_digest = decode(${digest}, 'hex')`,
+    owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
+      sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
+        cross join lateral (
+          select of_key.*, of_key.xmax
+          from ${deliveries} of_key
+          where of_key.receiver_key collate "C" = ${receiverKey}
+            and of_key.completed_at is null
+            and of_key.target_digest is not null
+            and of_key.target_digest = decode(${digest}, 'hex')
+            and of_key.order_key = listed.key
+            and of_key.id <= ${lastId}::bigint
+          offset 0
+        ) delivery
+        where true`,
     deliveries: (filter) => everyDelivery(matchesIds("delivery", filter)),
     unsuccessful: (filter) => sql`${deliveries} delivery where ${matchesIds("delivery", filter)}`,
     search: (path, _earlyFilter, newest) => ({ source: sourceOnPath(path, newest), id: raw("delivery.id") }),

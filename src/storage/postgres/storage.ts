@@ -50,7 +50,7 @@ import { PostgresOperations, renewOwnClaims } from "./operations.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, handOver, nextDueInOrder } from "./ordering.ts";
 import { isExhaustedBy } from "./exhausted_pool.ts";
 import { runTransaction, runWrite } from "./run_transaction.ts";
-import { acceptEvents, reopen } from "./reopen.ts";
+import { acceptEvents, addMissing, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
 import { PostgresRunner } from "./runner.ts";
 import { settle, settleTogether } from "./settle.ts";
@@ -167,6 +167,10 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   async retract(tx: StorageTransaction, eventIds: readonly string[]): Promise<void> {
     if (eventIds.length === 0) return;
     await query(runOn(asPostgres(tx).joined, this.#connections.prepare), this.#statements.retract, { eventIds });
+  }
+
+  async addDeliveries(tx: StorageTransaction, deliveries: readonly NewDelivery[], now?: Instant): Promise<void> {
+    await addMissing(asPostgres(tx).joined, this.#statements, deliveries, now);
   }
 
   async acceptEvents(

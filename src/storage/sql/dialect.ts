@@ -46,6 +46,15 @@ export interface Page<Position> {
   readonly limit: number;
 }
 
+/** The first deliveries of some ordering keys of one target, which is given by its digest in hexadecimal. */
+export interface KeysOfTarget {
+  readonly receiverKey: string;
+  readonly digest: string;
+  readonly keys: List;
+  /** Later deliveries are left out. */
+  readonly lastId: string;
+}
+
 /** A position in claim order. */
 export type QueuePosition = Pick<FailedRecord, "receiverKey" | "availableAt" | "id">;
 
@@ -162,6 +171,8 @@ interface RowSources {
   readonly blocking: Sql;
   /** Each owed `delivery` of one fan-out target, which is given by its digest in hexadecimal. */
   owedToTarget(receiverKey: string, digest: string): Sql;
+  /** Like `owedToTarget`, for some of the target's ordering keys. */
+  owedOfKeys(keys: KeysOfTarget): Sql;
   /** Each matching `delivery`, in any status. */
   deliveries(filter: IdFilter): Sql;
   /** Like `deliveries`, for a read that wants no successes. It may omit them, which saves Postgres a table. */

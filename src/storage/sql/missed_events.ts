@@ -1,5 +1,6 @@
 import type { EventRange } from "../contract/event_log.ts";
 import type { ExpectedEvents, StorageMissedEvents } from "../contract/missed_events.ts";
+import { ROUTER_KEY } from "../contract/routing.ts";
 import { flag, integer, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
@@ -19,12 +20,20 @@ export function missedEventsOn(runner: Runner): StorageMissedEvents {
         and coalesce(event.retention_seconds, 0) >= 0
     )`;
 
+  const isRouted = sql`(
+    select 1
+    from ${db.table("deliveries")} routing
+    where routing.event_id = fired.id and routing.receiver_key = ${ROUTER_KEY} and routing.status <> 'succeeded'
+    limit 1
+  ) is null`;
+
   const missed = (range: EventRange, { receiverKey, eventName, listedAt }: ExpectedEvents): Sql =>
     sql`(
       select fired.id
       from ${deliverable(range)} fired
         ${db.leftJoinDeliveries("fired")} and delivery.receiver_key = ${receiverKey}
       where fired.name = ${eventName} and fired.recorded_at > ${listedAt} and delivery.receiver_key is null
+        and ${isRouted}
     )`;
 
   return {

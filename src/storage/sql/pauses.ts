@@ -2,8 +2,9 @@ import type { Instant } from "../../util/instant.ts";
 import type { PauseRecord, PauseSnapshot, StoragePauses } from "../contract/pauses.ts";
 import { rejectionScope } from "../connection/errors.ts";
 import type { StorageTransaction } from "../contract/transaction.ts";
-import { epochMs, integer, json, nullable, text } from "./columns.ts";
+import { epochMs, flag, integer, json, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
+import { hasUnroutedEvents } from "./routing.ts";
 import type { Runner } from "./runner.ts";
 import { sql } from "./template.ts";
 
@@ -14,12 +15,12 @@ export function pausesOn(runner: Runner): StoragePauses {
   /** Whether the migration that adds pauses has run. Undefined until the first read. */
   let hasTable: boolean | undefined;
   return {
-    async read(now, within) {
+    async read(now, within, looksForUnrouted = false) {
       // The table nearly always exists, so a new process tries it without asking. It must ask first in the caller's
       // transaction, which reading a missing table would abort.
       if (hasTable === undefined && within === undefined) {
         try {
-          const snapshot = await readPauses(runner, now);
+          const snapshot = await readPauses(runner, now, undefined, looksForUnrouted);
           hasTable = true;
           return snapshot;
         } catch (error) {
@@ -27,8 +28,9 @@ export function pausesOn(runner: Runner): StoragePauses {
         }
       }
       hasTable ||= (await runner.on("read the pauses", within).run("hasPauses", {})).length > 0;
-      if (!hasTable) return { records: [], nowMs: now === undefined ? Date.now() : Number(now / 1000n) };
-      return await readPauses(runner, now, within);
+      if (hasTable) return await readPauses(runner, now, within, looksForUnrouted);
+      const nowMs = now === undefined ? Date.now() : Number(now / 1000n);
+      return { records: [], nowMs, ...looksForUnrouted && { hasUnrouted: false } };
     },
     async compareAndSet({ scope, name, version, ...state }) {
       const pause = { scope, name, expectedVersion: version, state: JSON.stringify(state) };
@@ -37,7 +39,12 @@ export function pausesOn(runner: Runner): StoragePauses {
   };
 }
 
-async function readPauses(runner: Runner, now?: Instant, within?: StorageTransaction): Promise<PauseSnapshot> {
+async function readPauses(
+  runner: Runner,
+  now: Instant | undefined,
+  within: StorageTransaction | undefined,
+  looksForUnrouted: boolean,
+): Promise<PauseSnapshot> {
   // Reads every pause and the database's time. Without any pause, the left join still returns a row for the time.
   const rows = await new Reader(runner, "read the pauses", "relay", within).rows({
     sql: (columns) =>
@@ -48,6 +55,7 @@ async function readPauses(runner: Runner, now?: Instant, within?: StorageTransac
         order by pause.scope, pause.name`,
     columns: {
       nowMs: epochMs(runner.dialect.clock(now)),
+      hasUnrouted: flag(looksForUnrouted ? hasUnroutedEvents(runner.dialect) : "false"),
       scope: text<PauseRecord["scope"]>("pause.scope"),
       name: text("pause.name"),
       version: integer("pause.version"),
@@ -55,5 +63,6 @@ async function readPauses(runner: Runner, now?: Instant, within?: StorageTransac
     },
   });
   const records = rows.flatMap(({ scope, name, version, state }) => state ? { ...state, scope, name, version } : []);
-  return { nowMs: rows[0]!.nowMs, records };
+  const { nowMs, hasUnrouted } = rows[0]!;
+  return { nowMs, records, ...looksForUnrouted && { hasUnrouted } };
 }

@@ -9,6 +9,7 @@ import type { StorageLimits } from "../contract/limits.ts";
 import type { StorageOperations } from "../contract/operations.ts";
 import type { StoragePauses } from "../contract/pauses.ts";
 import type { ClaimedDelivery, DeliveryRecord, EventRecord, HealthRecord, NewDelivery } from "../contract/records.ts";
+import type { StorageRouting } from "../contract/routing.ts";
 import type { StorageSamples } from "../contract/samples.ts";
 import type { Fence } from "../contract/settlement.ts";
 import { byClaimOrder, byId } from "./claimed.ts";
@@ -40,6 +41,7 @@ import { deliveriesToReopen } from "./operations.ts";
 import { copyMethods } from "./own_methods.ts";
 import { pausesOn } from "./pauses.ts";
 import { Reader } from "./reader.ts";
+import { routingOn } from "./routing.ts";
 import type { Runner } from "./runner.ts";
 import { samplesOn } from "./samples.ts";
 import { targetsOn } from "./targets.ts";
@@ -71,6 +73,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly waits: StorageWaits;
   readonly applications: StorageApplications;
   readonly missedEvents: StorageMissedEvents;
+  readonly routing: StorageRouting;
   readonly #runner: Runner;
 
   constructor(runner: Runner) {
@@ -84,6 +87,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     this.waits = waitsOn(runner);
     this.applications = applicationsOn(runner);
     this.missedEvents = missedEventsOn(runner);
+    this.routing = routingOn(runner);
     this.targets = {
       ...targetsOn(runner),
       claim: (request, within) => this.claimTargets(request, within),

@@ -188,6 +188,15 @@ export function sqliteDialect(names: Names): Dialect {
           and delivery.completed_at is null
           and delivery.target_digest <> x''
           and delivery.target_digest = unhex(${digest})`,
+    owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
+      sql`${deliveries} delivery indexed by ${raw(tables.targetOrderedIndex)}
+        where delivery.receiver_key = ${receiverKey}
+          and delivery.completed_at is null
+          and delivery.target_digest <> x''
+          and delivery.target_digest = unhex(${digest})
+          and delivery.order_key is not null
+          and ${isOneOf("delivery.order_key", keys)}
+          and delivery.id <= ${rowId(lastId)}`,
     deliveries: deliveriesByIds,
     unsuccessful: deliveriesByIds,
     search: (path, earlyFilter) => ({ source: sourceOnPath(path, earlyFilter), id: raw("delivery.id") }),

@@ -135,6 +135,11 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     await this.#runner.inside(tx, (within) => within.run(deletesOf(this.#database.sql, eventIds)));
   }
 
+  async addDeliveries(tx: StorageTransaction, deliveries: readonly NewDelivery[], now?: Instant): Promise<void> {
+    const insert = this.#database.sql.appendMissing.bind({ deliveries, now });
+    await this.#runner.inside(tx, (within) => within.run([insert]));
+  }
+
   async claim(request: ClaimRequest, within?: StorageTransaction): Promise<ClaimedDelivery[]> {
     return await claimDue(this.#database, request, within && SqliteTransaction.of(within));
   }

@@ -15,6 +15,7 @@ import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
+import { UNRELATED } from "./samples.ts";
 import { type RunningRelay, startRelay, type StartRelayOptions } from "../../support/relay.ts";
 
 /** Bounds the wait for background writes, since a test may leave one hanging. */
@@ -74,6 +75,11 @@ export class Given {
     });
     this.#background.push(coreOf(outbox, "wait for it").background);
     return outbox;
+  }
+
+  /** Creates an outbox whose events get no deliveries. Without any receiver, it would leave them to be routed. */
+  unheard(options: Partial<CreateOutboxOptions>): Outbox {
+    return this.outbox([UNRELATED], options);
   }
 
   /** Waits for background writes, which would otherwise leak into the next test. */

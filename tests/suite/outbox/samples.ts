@@ -6,6 +6,9 @@ export const OrderPlaced = event<{ orderId: number }>("orders.placed");
 /** Another one, fired because of the first. */
 export const StockReserved = event<{ orderId: number }>("stock.reserved");
 
+/** Keeps an outbox from being a plain producer, and does nothing else. */
+export const UNRELATED: Receiver = receiver(event("never.fired"), "unrelated", () => {}, { mode: "inline" });
+
 /** An order with this number. */
 export const order = (orderId = 1) => OrderPlaced({ orderId });
 

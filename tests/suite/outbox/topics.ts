@@ -98,6 +98,7 @@ import { attemptHistoryCases } from "./operations/attempt_history.ts";
 import { showCases } from "./operations/show.ts";
 import { signalCases } from "./relay/signals.ts";
 import { stragglerCases } from "./delivery/missed_rows.ts";
+import { plainProducerCases } from "./firing/plain_producer.ts";
 import { suppressionCases } from "./firing/suppression.ts";
 import { anyEventCases, targetCases } from "./firing/targets.ts";
 import { anyInputCases } from "./firing/any_input.ts";
@@ -156,6 +157,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   "the scope": scopeCases,
   causation: causationCases,
   suppression: suppressionCases,
+  "plain producers": plainProducerCases,
   retention: retentionCases,
   listEvents: listEventsCases,
   listDeliveries: listDeliveriesCases,

@@ -13,7 +13,7 @@ import { openShop, psql } from "./shop.ts";
 const Placed = event("orders.placed");
 
 function recorder(seen: unknown[]) {
-  return receiver(Placed, "see", (payload) => void seen.push(payload), { ordered: true });
+  return receiver(Placed, "see", (payload) => void seen.push(payload));
 }
 
 describe("the SQL function fire", () => {

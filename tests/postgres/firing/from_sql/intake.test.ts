@@ -284,12 +284,12 @@ describe("sqlIntake", () => {
     assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ id }) => id), [kept]);
   });
 
-  it("warns once if ordered receivers depend on a key that SQL did not pass", async () => {
-    const logs = await recordLogs();
+  it("refuses an event that has no key if one of its receivers is ordered", async () => {
     await using shop = await openShop([receiver(Changed, "see", idle, { ordered: true })]);
-    for (const id of [1, 2]) await shop.fireSql(changed({ id }));
-    await deliverPending(shop.outbox);
-    assert.equal(logs.lines("warning").filter((line) => line.includes("without a key")).length, 1);
+    await shop.fireSql(changed({ id: 1 }));
+    assert.deepEqual(await deliverPending(shop.outbox), { dead: 1 });
+    const [refused] = await shop.outbox.storage.findDeliveries({});
+    assert.match(refused!.lastError!, /receiver "see" is ordered.*pass key =>/);
   });
 
   it("warns once of fields that the schema drops, but not of those that an upgrade replaces", async () => {

@@ -152,7 +152,7 @@ export const asyncContextCases: Cases = {
   "isolates the upgrades of a backfill": isolates(1, async (given, tenants) => {
     const Old = event<number>(`${tenants.caller}.paid`);
     const New = event<number>(Old.name, { version: 2, upgrade: (n) => (tenants.enter(), n as number) });
-    await given.fire(given.outbox([], { events: [Old] }), ...NUMBERS.map((n) => Old(n)));
+    await given.fire(given.unheard({ events: [Old] }), ...NUMBERS.map((n) => Old(n)));
     await backfill(given.outbox([receiver(New, "new", () => {}, { targets: () => [] })]), "new");
   }),
 

@@ -43,7 +43,7 @@ export const firingCases: Cases = {
   },
 
   "stores an event that has no receivers": async (given) => {
-    await given.fire(given.outbox([], { events: [OrderPlaced] }), order());
+    await given.fire(given.unheard({ events: [OrderPlaced] }), order());
     assert.equal((await given.events()).length, 1);
     assert.deepEqual(await given.rows(), []);
   },

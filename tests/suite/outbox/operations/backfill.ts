@@ -24,7 +24,7 @@ const HOUR = 3_600_000_000n;
 
 /** Fires orders before any receiver exists. */
 function pastOrders(given: Given, count: number): Promise<string[]> {
-  return given.fire(given.outbox([], { events: [OrderPlaced] }), ...upTo(count).map(order));
+  return given.fire(given.unheard({ events: [OrderPlaced] }), ...upTo(count).map(order));
 }
 
 async function deliveredIds(given: Given): Promise<string[]> {
@@ -44,7 +44,7 @@ async function skewedEvents(given: Given, hours: readonly number[], count = 1): 
       append: (tx, events, ...rest) =>
         given.storage.append(tx, events.map((one, i) => ({ ...one, id: own[i]! })), ...rest),
     });
-    await given.fire(given.outbox([], { storage, events: [Changed] }), ...own.map(() => Changed(skew)));
+    await given.fire(given.unheard({ storage, events: [Changed] }), ...own.map(() => Changed(skew)));
     ids.push(...own);
     // PGlite's clock counts milliseconds, and events of the same instant are ordered by id.
     const firedAt = Date.now();
@@ -173,7 +173,7 @@ export const backfillCases: Cases = {
   },
 
   "selects by name and time, and skips suppressed events by default": async (given) => {
-    const before = given.outbox([], { events: [OrderPlaced, StockReserved] });
+    const before = given.unheard({ events: [OrderPlaced, StockReserved] });
     const old = await before.transaction((tx) => fire(tx, order(), { occurredAt: new Date("2020-01-01") }));
     const [placed, reserved] = await given.fire(before, order(), StockReserved({ orderId: 1 }));
     const [imported] = await suppressed({ reason: "import" }, () => given.fire(before, order()));

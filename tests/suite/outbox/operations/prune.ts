@@ -78,7 +78,7 @@ export const pruneCases: Cases = {
   },
 
   "an event's own retention overrides olderThan": async (given) => {
-    const outbox = given.outbox([], { events: [Kept] });
+    const outbox = given.unheard({ events: [Kept] });
     await given.fire(outbox, Kept(null));
     assert.equal((await pruneEvents(outbox, { now: inDays(120), olderThan: { milliseconds: 1 } })).events, 0);
     assert.equal((await pruneEvents(outbox, { now: inDays(364) })).events, 0);
@@ -123,7 +123,7 @@ export const pruneCases: Cases = {
 
   "a limit counts events across all retentions, and 0 deletes none": async (given) => {
     const outbox = await paid(given, 5);
-    const consumed = given.outbox([], { events: [Consumed] });
+    const consumed = given.unheard({ events: [Consumed] });
     await given.fire(consumed, Consumed(null), Consumed(null));
     const now = inDays(91);
     assert.deepEqual(await pruneEvents(outbox, { now, limit: 0 }), { events: 0, deliveries: 0 });

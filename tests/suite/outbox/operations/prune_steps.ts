@@ -186,7 +186,7 @@ export const pruneStepCases: Cases = {
 
   "work that one step creates for a later one is found": async (given) => {
     // The expired event is kept for its effect, until the erasure has reached that.
-    const outbox = given.outbox([], { events: [Changed] });
+    const outbox = given.unheard({ events: [Changed] });
     const [cause, effect] = [await change(outbox, "zoe"), await change(outbox, "maxine")];
     const events = given.database.table("events");
     const longAgo = given.hasIntegerTimes ? "1000000" : "'2000-01-01'";
@@ -199,7 +199,7 @@ export const pruneStepCases: Cases = {
   "a schema without the table of pauses is pruned": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
-    await using older = given.outbox([], { events: [Changed], storage: database.storage });
+    await using older = given.unheard({ events: [Changed], storage: database.storage });
     await database.query(`drop table ${database.table("pauses")}`);
     for (const user of ["zoe", "maxine"]) {
       await change(older, user);

@@ -263,7 +263,7 @@ export const replayCases: Cases = {
 
   "includes wildcard receivers but not inline or on-commit ones": async (given) => {
     const ran: string[] = [];
-    const ids = await given.fire(given.outbox([], { events: [OrderPlaced] }), order());
+    const ids = await given.fire(given.unheard({ events: [OrderPlaced] }), order());
     const outbox = given.outbox([
       receiver(anyEvent, "audit", () => ran.push("audit")),
       onOrder("inline", () => ran.push("inline"), { mode: "inline" }),
@@ -277,7 +277,7 @@ export const replayCases: Cases = {
 
   "skips undeclared and deleted events, and accepts an empty list": async (given) => {
     const Unknown = event<null>("unknown.happened");
-    const [unknown] = await given.fire(given.outbox([], { events: [Unknown] }), Unknown(null));
+    const [unknown] = await given.fire(given.unheard({ events: [Unknown] }), Unknown(null));
     const outbox = given.outbox([onOrder("stock"), receiver(anyEvent, "audit", () => {})]);
     const gone = "01890a5d-ac96-774b-bcce-b302099a8057";
     const [known] = await given.fire(outbox, order());
@@ -328,7 +328,7 @@ export const replayCases: Cases = {
 
   "events fired by targets are committed and delivered": async (given) => {
     const ran: string[] = [];
-    const ids = await given.fire(given.outbox([], { events: [OrderPlaced] }), order());
+    const ids = await given.fire(given.unheard({ events: [OrderPlaced] }), order());
     const outbox = given.outbox([
       onOrder("partners", () => {}, {
         targets: async (_, ctx) => {
@@ -378,7 +378,7 @@ export const replayCases: Cases = {
   },
 
   "thousands of events are replayed in one call": async (given) => {
-    const outbox = given.outbox([], { events: [OrderPlaced] });
+    const outbox = given.unheard({ events: [OrderPlaced] });
     const ids: string[] = [];
     for (const _ of upTo(4)) ids.push(...await given.fire(outbox, ...upTo(1000).map(order)));
     const missing = upTo(36_000).map((n) => `01890a5d-ac96-774b-bcce-${String(n).padStart(12, "0")}`);
@@ -387,7 +387,7 @@ export const replayCases: Cases = {
   },
 
   "upgrades the payload and reports its stored version": async (given) => {
-    const ids = await given.fire(given.outbox([], { events: [OrderPlaced] }), order(7));
+    const ids = await given.fire(given.unheard({ events: [OrderPlaced] }), order(7));
     const told: unknown[] = [];
     const Second = event<{ id: number }>("orders.placed", {
       version: 2,
@@ -441,7 +441,7 @@ export const replayCases: Cases = {
   },
 
   "a dry run rolls back the side effects of targets": async (given) => {
-    const ids = await given.fire(given.outbox([], { events: [OrderPlaced] }), order());
+    const ids = await given.fire(given.unheard({ events: [OrderPlaced] }), order());
     const outbox = given.outbox([
       onOrder("partners", () => {}, {
         targets: async (_, ctx) => {
@@ -459,7 +459,7 @@ export const replayCases: Cases = {
   "reports progress per batch and keeps completed batches on abort": async (
     given,
   ) => {
-    const ids = await given.fire(given.outbox([], { events: [OrderPlaced] }), ...upTo(1100).map(order));
+    const ids = await given.fire(given.unheard({ events: [OrderPlaced] }), ...upTo(1100).map(order));
     const outbox = given.outbox([onOrder("stock")]);
     const told: Progress[] = [];
     const stop = new AbortController();

@@ -54,7 +54,7 @@ export const settledCases: Cases = {
 
   "an orphan is settled": async (given) => {
     const [id] = await given.fire(given.outbox([onOrder("gone")]), order());
-    const outbox = given.outbox([], { events: [OrderPlaced] });
+    const outbox = given.unheard({ events: [OrderPlaced] });
     await drainOutbox(outbox);
     assert.deepEqual(await settled(outbox, id!), [{ receiverKey: "gone", target: "", status: "orphaned" }]);
   },
@@ -81,7 +81,7 @@ export const settledCases: Cases = {
 
   "an event without deliveries is settled": async (given) => {
     const Lonely = event<null>("lonely.happened");
-    const outbox = given.outbox([], { events: [Lonely] });
+    const outbox = given.unheard({ events: [Lonely] });
     const [id] = await given.fire(outbox, Lonely(null));
     assert.deepEqual(await settled(outbox, id!), []);
   },

@@ -1,0 +1,40 @@
+import type { Core } from "../../core.ts";
+import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import type { Inspection } from "../../storage/contract/operations.ts";
+import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
+import type { Profile } from "../shared/declarations.ts";
+import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
+
+/** How many event names are looked at. */
+const MAX_NAMES = 1000;
+
+/** Finds the events of plain producers that no relay has routed in time. */
+export async function unroutedFindings(
+  { storage }: Core,
+  { owing, now }: Inspection,
+  declarations: readonly DeclarationRecord[],
+): Promise<Finding[]> {
+  const waiting = owing.filter(({ receiverKey }) => receiverKey === ROUTER_KEY);
+  if (waiting.length === 0) return [];
+  const workers = declarations.filter(({ kind }) => kind === "delivers")
+    .map(({ definition }): Profile => JSON.parse(definition))
+    .filter(({ isPlainProducer }) => !isPlainProducer);
+  const { targets } = await storage.targets.sweep(ROUTER, "", MAX_NAMES, now);
+  return targets.flatMap(({ target: name, availableAt }): Finding[] => {
+    const waitedMs = Number((now - availableAt) / 1000n);
+    const count = waiting.find(({ eventName }) => eventName === name)?.deliveries;
+    if (waitedMs < OVERDUE_MS || count === undefined) return [];
+    const what = `${countOf(count, "event")} named "${name}" ${count === 1 ? "has" : "have"} waited up to ` +
+      `${formatDuration(waitedMs)} to be routed`;
+    const isDeclared = workers.some(({ events }) => events.includes(name));
+    return [{
+      id: "W016",
+      level: "warning",
+      what: isDeclared ? what : `${what}, and no relay declares it`,
+      hint: isDeclared
+        ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
+        : "Run a relay that lists its receivers. If it has none, add it to the relay's events; otherwise these are " +
+          "kept until their retention ends",
+    }];
+  });
+}

@@ -1,0 +1,58 @@
+/**
+ * Events that wait to be routed. A plain producer, which is an outbox that lists no receivers, cannot write an event's
+ * deliveries. It writes one delivery to the "router" instead, and a relay that declares the event adds the real ones.
+ *
+ * That delivery's target is the event's name, so that a relay finds the events that it knows through the indexes of
+ * targets, however many others wait. Its ordering key is the event's key.
+ */
+import type { Instant } from "../../util/instant.ts";
+import type { TargetedReceiver } from "./targets.ts";
+import type { StorageTransaction } from "./transaction.ts";
+
+/**
+ * The router's receiver key. Producers also announce it under an app of this name, because relays of release 0.9.0 do
+ * not orphan another application's deliveries.
+ */
+export const ROUTER_KEY = "owed.route";
+
+/** The router, for the reads of targets. */
+export const ROUTER: TargetedReceiver = { key: ROUTER_KEY, isOrdered: false, blocksOnDead: false };
+
+/** How many events are routed in one transaction. */
+export const ROUTER_BATCH_SIZE = 100;
+
+/** A delivery to the router that is owed, or dead. */
+export interface UnroutedDelivery {
+  readonly id: string;
+  /** The event's key, or null. */
+  readonly orderKey: string | null;
+  readonly availableAt: Instant;
+  /** Whether it is due, and nobody is running it. */
+  readonly isClaimable: boolean;
+  /** Whether it has neither failed nor lost a lease. */
+  readonly isUntried: boolean;
+}
+
+/** What the searches for unrouted events share. */
+export interface UnroutedSearch {
+  /** The names of the events to search among. */
+  readonly eventNames: readonly string[];
+  /** Counts a failed delivery as due before its backoff is over. */
+  readonly ignoreBackoff: boolean;
+  readonly now: Instant | undefined;
+  readonly within: StorageTransaction | undefined;
+}
+
+/** Reads the deliveries to the router. They lock nothing; a claim by id follows them. */
+export interface StorageRouting {
+  /** Returns the oldest `limit` claimable deliveries of each event name, in any order, except those of some keys. */
+  claimable(search: UnroutedSearch, limit: number, exceptKeys: readonly string[]): Promise<UnroutedDelivery[]>;
+  /** Returns the owed deliveries of these keys, up to and including the id `lastId`, in any order. */
+  ofKeys(search: UnroutedSearch, keys: readonly string[], lastId: string): Promise<UnroutedDelivery[]>;
+  /** Returns the dead deliveries of these keys, in any order. */
+  deadOfKeys(search: UnroutedSearch, keys: readonly string[]): Promise<UnroutedDelivery[]>;
+  /** Returns when each of these events was written, by its id. */
+  firedAt(eventIds: readonly string[], within: StorageTransaction): Promise<Map<string, Instant>>;
+  /** Returns those of these events that have not been routed, each with whether that is still owed. */
+  unrouted(eventIds: readonly string[]): Promise<Map<string, { readonly isOwed: boolean }>>;
+}
