@@ -1,6 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import type { Receiver } from "../../declaration/receiver.ts";
+import { markForeignNumbers } from "../../declaration/stored_payload.ts";
 import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
 import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/contract/event_log.ts";
 import type { Reopening } from "../../storage/contract/records.ts";
@@ -204,8 +205,10 @@ class BackfillRun {
       const cursor = this.#receiver.policy.ordered ? cursorOf(header) : id;
       const event = byId.get(id);
       if (event === undefined || isErased(event)) continue; // pruned or erased since the scan
+      // Long numbers from SQL would be rounded until the intake has accepted their event.
+      const isLeftOut = isSuppressed && (!includeSuppressed || markForeignNumbers(event.payload) !== event.payload);
       // The router gives an unrouted event its deliveries.
-      if (unrouted.has(id) || (isSuppressed && !includeSuppressed)) {
+      if (unrouted.has(id) || isLeftOut) {
         if (isSuppressed) this.#totals.suppressed++;
         batch.push({ eventId: id, cursor, deliveries: [] });
         continue;

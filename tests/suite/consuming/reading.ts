@@ -200,7 +200,7 @@ export const readingCases: Cases = {
       assert.match(everything, new RegExp(`is ${outcome}`));
     }
     assert.doesNotMatch(everything, /very secret/);
-    assert.equal(given.logs.lines("warning", "consuming").length, 1);
-    assert.equal(given.logs.lines("error", "consuming").length, 2);
+    assert.equal(given.logs.lines("warning", "consuming").length, 2);
+    assert.equal(given.logs.lines("error", "consuming").length, 1);
   },
 };

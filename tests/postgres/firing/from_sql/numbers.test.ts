@@ -34,6 +34,13 @@ describe("numbers that are fired from SQL", () => {
     assert.equal((await erase(shop.outbox, { key: `user-${ID}` })).events, 1);
   });
 
+  it("are left out of a backfill of suppressed events until the intake has accepted them", async () => {
+    await using shop = await openShop([receiver(Changed, "see", () => {})]);
+    await shop.fireSql(`'users.changed', '{"id": ${ID}}'`);
+    const totals = await backfill(shop.outbox, "see", { includeSuppressed: true });
+    assert.deepEqual(totals, { events: 1, added: 0, suppressed: 1 });
+  });
+
   it("do not change how a large number from TypeScript is read", async () => {
     const seen: unknown[] = [];
     await using shop = await openShop([receiver(Changed, "see", ({ id }) => void seen.push(id))]);
