@@ -58,7 +58,7 @@ function applyRetryPolicy(
   { consumer, envelope, attempt, maxAttempts, ageMs }: InboxAttempt,
   outcome: Extract<Outcome, { readonly kind: "failed" | "staleStatement" | "undecodable" }>,
 ): FailureSettlement {
-  const { clock, policy: { backoff, giveUpAfterMs } } = consumer;
+  const { clock, policy: { backoff, giveUpAfterMs, hasOwnMaxAttempts } } = consumer;
   const settlement = decideWithReruns(consumer, envelope.messageId, outcome, {
     receiverKey: consumer.name,
     who: describeConsumer(consumer),
@@ -68,6 +68,7 @@ function applyRetryPolicy(
     version: envelope.version,
     attempt,
     maxAttempts,
+    hasOwnMaxAttempts,
     lapses: 0,
     backoff,
     owedSince: nowOf(clock) - BigInt(Math.round(ageMs * 1000)),

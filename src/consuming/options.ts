@@ -29,8 +29,8 @@ export interface RetryOptions {
   /** The delay between attempts. Default: the setting `backoff`, 2 seconds doubling up to 1 hour, with full jitter. */
   readonly backoff?: Backoff;
   /**
-   * How long an uncounted `RetryAfter` may defer a message. If unset, every such deferral uses an attempt. A deferral
-   * delays only its own message.
+   * How long an uncounted `RetryAfter` may defer a message. Default: no limit. A deferral delays only its own
+   * message.
    */
   readonly giveUpAfter?: Duration;
 }
@@ -155,6 +155,7 @@ export interface ConsumerPolicy {
   readonly current: ConsumerOptions["current"];
   readonly onDead: ConsumerOptions["onDead"];
   readonly maxAttempts: number;
+  readonly hasOwnMaxAttempts: boolean;
   readonly backoff: BackoffPolicy;
   readonly giveUpAfterMs: number | undefined;
   readonly leaseMs: number;
@@ -211,6 +212,7 @@ export function policyOf(name: string, options: ConsumerOptions, settings: Resol
     current,
     onDead,
     maxAttempts,
+    hasOwnMaxAttempts: retry.maxAttempts !== undefined,
     // If the consumer's base exceeds the default cap, the base becomes the cap.
     backoff: Object.freeze({ baseMs, capMs: capMs ?? Math.max(settings.backoffCapMs, baseMs) }),
     giveUpAfterMs: giveUpAfter === undefined ? undefined : longDuration(giveUpAfter, 1, of("giveUpAfter")),

@@ -112,7 +112,7 @@ export interface ReceiverOptions<Payload = any> {
   readonly site?: "relay" | "task";
   /**
    * Limits uncounted deferrals (`RetryAfter` with `counts: false`, or `circuitBreaker`): once a delivery has been owed
-   * this long, the next one makes it dead. Without this option, every deferral counts as an attempt.
+   * this long, the next one makes it dead. Default: no limit.
    */
   readonly giveUpAfter?: Duration;
   /**

@@ -89,7 +89,7 @@ async function reportRecorded(core: Core, attempt: Attempt, names: Names): Promi
     log.debug("receiver {receiver} cancelled delivery {delivery}", names);
   } else if (status === "failed" || status === "dead") {
     const retry = retryContextOf(core, attempt);
-    warnOfWait(core, attempt, retry);
+    warnOfCappedWait(attempt, retry);
     logFailedAttempt(core, attempt, names, status, retry);
     await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
   }
@@ -171,36 +171,21 @@ function thrownBy(outcome: Outcome): unknown {
   return "error" in outcome ? outcome.error : undefined;
 }
 
-/** Warns if a `RetryAfter` was not followed as written: its delay was capped, or its `counts: false` was ignored. */
-function warnOfWait(
-  core: Core,
-  { outcome, delivery }: Attempt,
-  { giveUpAfterMs, maxRetryAfterMs }: RetryContext,
-): void {
+function warnOfCappedWait({ outcome, delivery }: Attempt, { maxRetryAfterMs }: RetryContext): void {
   if (outcome?.kind !== "failed" || !isThrown(outcome.error, RetryAfter)) return;
-  const { waitMs, counts } = outcome.error;
-  const { receiverKey } = delivery;
-  if (waitMs > maxRetryAfterMs) {
-    log.warn(
-      "receiver {receiver} asked to retry delivery {delivery} after {askedDuration}; " +
-        "capped at maxRetryAfter, {duration}",
-      {
-        receiver: receiverKey,
-        delivery: delivery.fence.id,
-        asked: waitMs / 1000,
-        most: maxRetryAfterMs / 1000,
-        askedDuration: describeDuration(waitMs),
-        duration: describeDuration(maxRetryAfterMs),
-      },
-    );
-  }
-  if (counts || giveUpAfterMs !== undefined) return;
-  warnOnce(core, "deferral without giveUpAfter", receiverKey, () => {
-    log.warn(
-      "receiver {receiver} has no giveUpAfter, so RetryAfter's counts: false is ignored",
-      { receiver: receiverKey },
-    );
-  });
+  const { waitMs } = outcome.error;
+  if (waitMs <= maxRetryAfterMs) return;
+  log.warn(
+    "receiver {receiver} asked to retry delivery {delivery} after {askedDuration}; capped at maxRetryAfter, {duration}",
+    {
+      receiver: delivery.receiverKey,
+      delivery: delivery.fence.id,
+      asked: waitMs / 1000,
+      most: maxRetryAfterMs / 1000,
+      askedDuration: describeDuration(waitMs),
+      duration: describeDuration(maxRetryAfterMs),
+    },
+  );
 }
 
 /**

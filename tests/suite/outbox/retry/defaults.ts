@@ -9,6 +9,7 @@ import {
   publish,
   receiveMessage,
   receiver,
+  RetryAfter,
   retryParked,
   type TaskMessage,
 } from "../../../../mod.ts";
@@ -28,6 +29,7 @@ export const defaultRetryCases: Cases = {
     const { outbox, clock } = clocked(given, [
       onOrder("plain", call),
       receiver(OrderPlaced, "batch", call, { batch: { max: 10 } }),
+      onOrder("asks", () => call().catch(() => new RetryAfter({ seconds: 1 }))),
       onOrder("task", call, { site: "task" }),
       publish({ name: "bus", send: call }, OrderPlaced),
     ], {
@@ -53,7 +55,7 @@ export const defaultRetryCases: Cases = {
     isDown = false;
     clock.advance({ hours: 1 });
     assert.deepEqual(await runDue(), ["processed"]);
-    assert.deepEqual((await given.rows()).map(({ status }) => status), Array(4).fill("succeeded"));
+    assert.deepEqual((await given.rows()).map(({ status }) => status), Array(5).fill("succeeded"));
   },
 
   "check reports a receiver that has been failing for five minutes, unless it is paused": async (given) => {

@@ -287,27 +287,13 @@ export const deferralCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["mail failed 0"]);
   },
 
-  "without giveUpAfter it acts as a counted retry and warns once": async (
-    given,
-  ) => {
-    // Unique keys, because the warning is logged once per process and this case runs repeatedly.
-    const [mail, sms] = [`mail ${crypto.randomUUID()}`, `sms ${crypto.randomUUID()}`];
-    const { outbox, clock } = clocked(given, [
-      failing(mail, { maxAttempts: 2 }, deferral()),
-      failing(sms, { maxAttempts: 2 }, deferral()),
-    ]);
-    await given.fire(outbox, order(1), order(2));
-    assert.deepEqual(await deliverPending(outbox), { failed: 4 });
-    for (const row of await given.rows()) {
-      assert.deepEqual([row.attempts, Number(row.availableAt - clock.now())], [1, 60_000_000]);
-    }
-    clock.advance({ minutes: 1 });
-    assert.deepEqual(await deliverPending(outbox), { dead: 4 });
-    const warned = given.logs.lines("warning").filter((line) => line.includes("has no giveUpAfter"));
-    assert.deepEqual(
-      warned,
-      [mail, sms].map((key) => `receiver ${key} has no giveUpAfter, so RetryAfter's counts: false is ignored`),
-    );
+  "without giveUpAfter it uses no attempt and has no time limit": async (given) => {
+    const { outbox, clock } = clocked(given, [failing("mail", { maxAttempts: 1 }, deferral())]);
+    await given.fire(outbox, order());
+    assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+    clock.advance({ days: 30 });
+    assert.deepEqual(await deliverPending(outbox), { failed: 1 });
+    assert.deepEqual(await given.outcomes(), ["mail failed 0"]);
   },
 
   "giveUpAfter is read at deferral time": async (given) => {
