@@ -154,8 +154,8 @@ async function sweepDeletedEvents(
 }
 
 async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned> {
-  const { policy: { retentionMs, longerMs, blockingReceivers, expiringReceivers }, limit, now = core.clock.now() } =
-    request;
+  const { policy, limit, now = core.clock.now() } = request;
+  const { retentionMs, longerMs, blockingReceivers, expiringReceivers, awaitedEvents } = policy;
   // The storage counts in one statement, but only for a single retention.
   if (longerMs.length > 0) return await previewPrune(core, request, () => {});
   return await core.storage.operations.countPrunable(
@@ -164,6 +164,7 @@ async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned>
     now,
     blockingReceivers,
     expiringReceivers,
+    awaitedEvents,
   );
 }
 
@@ -198,7 +199,7 @@ async function previewPrune(
 }
 
 /** One scan for expired events. */
-type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "expiringReceivers" | "only">;
+type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "expiringReceivers" | "awaitedEvents" | "only">;
 
 /**
  * The scans of a prune, in order. `ordinary` applies the `retention` setting, and runs once more for each longer one
@@ -206,7 +207,11 @@ type Pass = Pick<PruneRequest, "arm" | "retentionMs" | "stopping" | "expiringRec
  * concurrent prune has left partly deleted.
  */
 function passesOf(core: Core, policy: PrunePolicy): Pass[] {
-  const common = { retentionMs: policy.retentionMs, stopping: policy.blockingReceivers };
+  const common = {
+    retentionMs: policy.retentionMs,
+    stopping: policy.blockingReceivers,
+    awaitedEvents: policy.awaitedEvents,
+  };
   const byAge = [policy.retentionMs, ...policy.longerMs].filter(Number.isFinite).map((retentionMs): Pass => ({
     ...common,
     arm: "ordinary",

@@ -5,7 +5,11 @@
 import { type Core, DEFAULT_APP } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import { MigrationsMissing } from "../../errors.ts";
-import type { DeclarationRecord, LastAnnouncement } from "../../storage/contract/applications.ts";
+import {
+  type DeclarationRecord,
+  type LastAnnouncement,
+  listedEventNames,
+} from "../../storage/contract/applications.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
@@ -41,6 +45,8 @@ export interface PrunePolicy {
   readonly blockingReceivers: readonly string[] | null;
   /** Receivers whose dead and orphaned deliveries expire by the default retention; null for all. */
   readonly expiringReceivers: readonly string[] | null;
+  /** The events that are kept until they are routed; null for all. */
+  readonly awaitedEvents: readonly string[] | null;
 }
 
 /** Another application's retention, and the events that it applies to. */
@@ -93,7 +99,23 @@ export function prunePolicyOf(
     retentionOf: (eventName) => longestFirst.find((other) => other.appliesTo(eventName)) ?? own,
     blockingReceivers: blockingReceivers(core, declarations, announcements),
     expiringReceivers: isChosen ? ownReceivers : [],
+    awaitedEvents: awaitedEvents(core, declarations, profiles),
   };
+}
+
+/**
+ * The events that some relay or pass has declared. Returns null unless a plain producer's profile is stored, because the
+ * declarations are also empty if they cannot be read.
+ */
+function awaitedEvents(
+  { registry }: Core,
+  declarations: readonly DeclarationRecord[],
+  profiles: readonly StoredProfile[],
+): string[] | null {
+  if (!profiles.some(({ isPlainProducer }) => isPlainProducer)) return null;
+  const routers = profiles.filter(({ role, isPlainProducer }) => role === "delivers" && !isPlainProducer);
+  const own = registry.router ? registry.events.keys() : [];
+  return [...new Set([...own, ...routers.flatMap(({ events }) => events), ...listedEventNames(declarations)])];
 }
 
 /**

@@ -137,6 +137,11 @@ export interface PruneRequest {
    * receiver is kept. Default null: all.
    */
   readonly expiringReceivers?: readonly string[] | null | undefined;
+  /**
+   * The names of the events that some relay will route. A plain producer's event of any other name is owed to nobody, so
+   * unless a relay has claimed it, the `own` and `ordinary` rules delete it unrouted. Default null: all.
+   */
+  readonly awaitedEvents?: readonly string[] | null | undefined;
   /** Keeps the events for which this returns false. */
   readonly only?: ((eventId: string, eventName?: string) => boolean) | undefined;
   /** The previous batch's `next`. Default: start at the oldest event. */
@@ -359,6 +364,7 @@ export interface StorageOperations {
     now?: Instant,
     stopping?: PruneRequest["stopping"],
     expiringReceivers?: PruneRequest["expiringReceivers"],
+    awaitedEvents?: PruneRequest["awaitedEvents"],
   ): Promise<Prunable>;
   /**
    * Returns each receiver's latest success, even if it was since pruned or replayed. The cost does not depend on the

@@ -221,6 +221,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     now?: Instant,
     stopping: PruneRequest["stopping"] = [],
     expiringReceivers?: PruneRequest["expiringReceivers"],
+    awaitedEvents?: PruneRequest["awaitedEvents"],
   ): Promise<Prunable> {
     const [counts] = await this.#runner.on("count events to prune").run("countPrunable", {
       now,
@@ -228,6 +229,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
       maxEvents: limit,
       blockingReceivers: stopping,
       expiringReceivers,
+      awaitedEvents,
     });
     return counts!;
   }

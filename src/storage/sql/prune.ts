@@ -71,8 +71,9 @@ export function choose(
 }
 
 /** The settings by which a batch finds events, and checks them again before it deletes them. */
-export function pruneSettingsOf({ retentionMs, stopping, expiringReceivers }: PruneRequest, now: Now): PruneSettings {
-  return { now, retentionMs, blockingReceivers: stopping, expiringReceivers };
+export function pruneSettingsOf(request: PruneRequest, now: Now): PruneSettings {
+  const { retentionMs, stopping, expiringReceivers, awaitedEvents } = request;
+  return { now, retentionMs, blockingReceivers: stopping, expiringReceivers, awaitedEvents };
 }
 
 /** Builds one variant of a statement for each retention rule. */

@@ -1,4 +1,5 @@
 /** Deletes events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches. */
+import { ROUTER_KEY } from "../../contract/routing.ts";
 import type { Prunable, PruneArm } from "../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { instant, integer, nullable, text } from "../../sql/columns.ts";
@@ -174,9 +175,10 @@ export function scanOf(
  * kept, because deleting it would let the key's later ones run. So is one that became dead, orphaned or dismissed
  * (which sets `passed_at`) too recently; see `REPAIR_SECONDS`. That does not apply to an erased or partly pruned event,
  * whose retention is negative. The default retention deletes dead and orphaned deliveries only of `expiringReceivers`.
+ * A retention that is a time also deletes an unrouted event that is not among `awaitedEvents`.
  */
 function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
-  const { now, retentionMs, blockingReceivers, expiringReceivers } = settings;
+  const { now, retentionMs, blockingReceivers, expiringReceivers, awaitedEvents } = settings;
   const event = raw(alias);
   const blocksKey = escapedSql`delivery.order_phase = 'blocking'
     and ${when(blockingReceivers, (receiverKeys) => escapedSql`delivery.receiver_key in (${receiverKeys})`)}`;
@@ -187,11 +189,17 @@ function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings
     and ${isIntact(alias)}
     and ${clock(now)} - delivery.completed_at < least(${REPAIR_SECONDS} * 1000000, ${retention})`;
   const isUnsettled = escapedSql`delivery.completed_at is null or ${blocksKey}`;
+  const isAwaited = when(awaitedEvents, (names) => escapedSql`delivery.target in (${names})`);
+  const isForNobody = escapedSql`delivery.receiver_key = ${ROUTER_KEY}
+    and delivery.status = 'pending'
+    and delivery.claimed_at is null
+    and (${isAwaited}) is not true`;
+  const outlastsRetention = escapedSql`(${isUnsettled}) and not (${isForNobody}) or ${awaitsRepair}`;
   const mustBeKept = {
     succeeded: escapedSql`delivery.status <> 'succeeded'`,
     settled: isUnsettled,
-    own: escapedSql`${isUnsettled} or ${awaitsRepair}`,
-    ordinary: escapedSql`${isUnsettled} or ${awaitsRepair} or ${isUndelivered} and (${expires}) is not true`,
+    own: outlastsRetention,
+    ordinary: escapedSql`${outlastsRetention} or ${isUndelivered} and (${expires}) is not true`,
   }[rule];
   return escapedSql`(
     select 1

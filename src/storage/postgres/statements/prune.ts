@@ -27,6 +27,7 @@ const SETTINGS = {
   retentionMs: parameter.float,
   blockingReceivers: optional(parameter.json<List>()),
   expiringReceivers: optional(parameter.json<List>()),
+  awaitedEvents: optional(parameter.json<List>()),
 };
 
 const MIN_UUID = "'00000000-0000-0000-0000-000000000000'";

@@ -44,6 +44,8 @@ export interface PruneSettings {
   blockingReceivers: Optional<List>;
   /** The receivers whose dead and orphaned deliveries expire by the default retention. Null means all. */
   expiringReceivers: Optional<List>;
+  /** The events that stay beyond their retention while they wait to be routed. Null means all. */
+  awaitedEvents: Optional<List>;
 }
 
 /** The query of `Backend.stepsWithWork`. */

@@ -27,6 +27,7 @@ const SETTINGS = {
   retentionMs: parameter.duration,
   blockingReceivers: optional(parameter.list),
   expiringReceivers: optional(parameter.list),
+  awaitedEvents: optional(parameter.list),
 };
 
 const MIN_INTEGER = "-9223372036854775808";

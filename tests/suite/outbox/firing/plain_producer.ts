@@ -11,6 +11,7 @@ import {
   fire,
   type Outbox,
   PermanentFailure,
+  pruneEvents,
   receiver,
   replayEvents,
   requeueDead,
@@ -245,6 +246,24 @@ export const plainProducerCases: Cases = {
     await erase(worker, { key: "a" });
     await deliverPending(worker);
     assert.deepEqual(await given.outcomes(), ["owed.route cancelled 0"]);
+  },
+
+  "an unrouted event expires with its retention, unless some relay has declared it": async (given) => {
+    const Brief = event("brief.noted", { retention: { hours: 1 } });
+    const Passing = event("passing.noted", { retention: "settled" });
+    const producer = producerOf(given, { events: [OrderPlaced, StockReserved, Brief, Passing] });
+    await deliverPending(given.outbox([onOrder("mail")]));
+    await given.fire(producer, order(), StockReserved({ orderId: 1 }), Brief(null), Passing(null));
+    await given.quiet();
+    const leftAfter = async (hours: number): Promise<string[]> => {
+      const now = later({ hours });
+      assert.deepEqual(await pruneEvents(producer, { now, dryRun: true }), await pruneEvents(producer, { now }));
+      return (await given.events()).map(({ name }) => name);
+    };
+    assert.equal((await leftAfter(0)).length, 4);
+    assert.deepEqual(await leftAfter(2), ["orders.placed", "stock.reserved", "passing.noted"]);
+    assert.deepEqual(await leftAfter(24 * 91), ["orders.placed"]);
+    assert.deepEqual(await deliveries(given), ["owed.route orders.placed pending"]);
   },
 
   "waiting for a receiver's delivery includes the wait for its routing": async (given) => {

@@ -1,6 +1,7 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
 import type { PruneArm } from "../../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../../contract/erased.ts";
+import { ROUTER_KEY } from "../../../contract/routing.ts";
 import { REPAIR_SECONDS } from "../../../sql/prune.ts";
 import { isIntact } from "./deliveries.ts";
 import { isNullWithoutIndex } from "./planner.ts";
@@ -15,6 +16,7 @@ export interface RetentionSql {
 export interface PruneSql extends RetentionSql {
   readonly blockingReceivers: string;
   readonly expiringReceivers: string;
+  readonly awaitedEvents: string;
 }
 
 /** When an event's own retention ends, in microseconds. Must match the expression of `events_own_retention`. */
@@ -72,7 +74,8 @@ function smallestUuidAt(time: string): string {
 /** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
 export function isPrunable(owed: string, rule: PruneArm, eventId: string, settings: PruneSql): string {
   if (rule === "succeeded") return hasOnlySuccesses(owed, eventId);
-  const isSettled = `${hasNothingOwed(owed, eventId)} and not ${blocksKey(owed, eventId, settings.blockingReceivers)}`;
+  const isSettled = `${hasNothingOwed(owed, eventId, rule === "settled" ? undefined : settings.awaitedEvents)}
+    and not ${blocksKey(owed, eventId, settings.blockingReceivers)}`;
   if (rule === "settled") return isSettled;
   const hasHadTime = `${isSettled} and not ${awaitsRepair(owed, eventId, settings)}`;
   if (rule === "own") return hasHadTime;
@@ -114,11 +117,20 @@ function awaitsRepair(owed: string, eventId: string, { now, retentionMs }: Reten
   )`;
 }
 
-/** Whether all of an event's deliveries are settled. `offset 0` forces a lookup per event, here and below. */
-function hasNothingOwed(owed: string, eventId: string): string {
+/**
+ * Whether all of an event's deliveries are settled. `offset 0` forces a lookup per event, here and below.
+ *
+ * @param awaitedEvents a JSON list, or null for all; see `PruneRequest`
+ */
+function hasNothingOwed(owed: string, eventId: string, awaitedEvents?: string): string {
+  const isForNobody = awaitedEvents === undefined ? "false" : `delivery.receiver_key = '${ROUTER_KEY}'
+    and delivery.claimed_at is null
+    and ${awaitedEvents} is not null
+    and delivery.target <> all(array(select json_array_elements_text(${awaitedEvents})))`;
   return `not exists (
     select from ${owed}.deliveries delivery
     where delivery.event_id = ${eventId} and ${isNullWithoutIndex("delivery.completed_at")}
+      and (${isForNobody}) is not true
     offset 0
   )`;
 }

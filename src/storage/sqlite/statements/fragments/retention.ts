@@ -1,6 +1,7 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
 import type { PruneArm } from "../../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../../contract/erased.ts";
+import { ROUTER_KEY } from "../../../contract/routing.ts";
 import { REPAIR_SECONDS } from "../../../sql/prune.ts";
 import type { Tables } from "../tables.ts";
 import { isIntact } from "./deliveries.ts";
@@ -11,6 +12,7 @@ export interface PruneSql {
   readonly retentionMs: string;
   readonly blockingReceivers: string;
   readonly expiringReceivers: string;
+  readonly awaitedEvents: string;
 }
 
 /** The part of `PruneSql` that decides whether a retention has ended. */
@@ -51,7 +53,7 @@ export function isPastDefaultRetention(event: string, { now, retentionMs: retent
 /** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
 export function isPrunable(tables: Tables, rule: PruneArm, eventId: string, settings: PruneSql): string {
   if (rule === "succeeded") return hasOnlySuccesses(tables, eventId);
-  const isSettled = `${hasNothingOwed(tables, eventId)}
+  const isSettled = `${hasNothingOwed(tables, eventId, rule === "settled" ? undefined : settings.awaitedEvents)}
     and not ${blocksKey(tables, eventId, settings.blockingReceivers)}`;
   if (rule === "settled") return isSettled;
   const hasHadTime = `${isSettled} and not ${awaitsRepair(tables, eventId, settings)}`;
@@ -91,11 +93,19 @@ function awaitsRepair(tables: Tables, eventId: string, { now, retentionMs: reten
   )`;
 }
 
-/** Whether all of an event's deliveries are settled. */
-function hasNothingOwed(tables: Tables, eventId: string): string {
+/**
+ * Whether all of an event's deliveries are settled.
+ *
+ * @param awaitedEvents a JSON list, or null for all; see `PruneRequest`
+ */
+function hasNothingOwed(tables: Tables, eventId: string, awaitedEvents?: string): string {
+  const isForNobody = awaitedEvents === undefined ? "false" : `owed.receiver_key = '${ROUTER_KEY}'
+    and owed.claimed_at is null
+    and ${awaitedEvents} is not null
+    and owed.target not in (select awaited.value from json_each(${awaitedEvents}) awaited)`;
   return `not exists (
     select 1 from ${tables.deliveries} owed indexed by ${tables.eventIndex}
-    where owed.event_id = ${eventId} and owed.completed_at is null
+    where owed.event_id = ${eventId} and owed.completed_at is null and not (${isForNobody})
   )`;
 }
 
