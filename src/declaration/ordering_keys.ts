@@ -27,7 +27,7 @@ export function requireNoKeyNeeded(eventName: string, receivers: readonly Receiv
 }
 
 /** A publisher, or a receiver of every event, takes unrelated events. It orders those that have a key. */
-function needsEveryKey(receiver: Receiver): boolean {
+export function needsEveryKey(receiver: Receiver): boolean {
   return receiver.policy.ordered && receiver.policy.publishes === undefined && eventsNamedBy(receiver).length > 0;
 }
 

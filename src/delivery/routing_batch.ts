@@ -1,12 +1,10 @@
 // Finishes the fire of events that were stored without their deliveries: those of plain producers, and those from SQL.
 
 import type { BatchContext } from "../declaration/batch.ts";
-import { requireNoKeyNeeded } from "../declaration/ordering_keys.ts";
 import { buildDeliveries, immediateDeliveries } from "../firing/deliveries.ts";
 import { isInline, runInline } from "../firing/fire_into.ts";
 import type { Prepared } from "../firing/prepare.ts";
 import type { TxScope } from "../firing/transaction.ts";
-import { PermanentFailure } from "../retry/control_errors.ts";
 import type { NewDelivery } from "../storage/contract/records.ts";
 import { byId } from "../storage/sql/claimed.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
@@ -53,7 +51,6 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
     if (predecessorId !== undefined && scope.core.registry.receiversOf(eventName).some(isInline)) await store();
     try {
       const event = await steps.prepare(scope, member, index);
-      requireKeyIfOrdered(scope, event);
       const deliveries = await deliveriesOf(scope, event);
       event.isOwed = deliveries.length > 0;
       routed.push({ event, deliveries });
@@ -64,16 +61,6 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
     }
   }
   await store();
-}
-
-/** @throws {PermanentFailure} if `fire` would have refused the event for having no key */
-function requireKeyIfOrdered({ core }: TxScope, { row, receivers }: Prepared): void {
-  if (row.key !== null || core.registry.events.get(row.name)!.key !== undefined) return;
-  try {
-    requireNoKeyNeeded(row.name, receivers);
-  } catch (error) {
-    throw new PermanentFailure(`${(error as Error).message}. In SQL, pass key => ...`);
-  }
 }
 
 /** The application's callbacks run in a savepoint, so that their failure spares the rest of the batch. */

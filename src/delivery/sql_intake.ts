@@ -18,6 +18,7 @@
  */
 import type { Core } from "../core.ts";
 import type { BatchContext } from "../declaration/batch.ts";
+import { needsEveryKey } from "../declaration/ordering_keys.ts";
 import { storedPayload } from "../declaration/stored_payload.ts";
 import { declareReceiver, type Receiver } from "../declaration/receiver.ts";
 import type { ReceiverOptions } from "../declaration/receiver_options.ts";
@@ -32,6 +33,7 @@ import { type AcceptedEvent, INTAKE_BATCH_SIZE, INTAKE_KEY } from "../storage/co
 import type { EventRecord } from "../storage/contract/records.ts";
 import type { Instant } from "../util/instant.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
+import type { DurableContext } from "./executor/context.ts";
 import type { IntakePayload } from "./executor/decode_intake.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
 
@@ -76,10 +78,30 @@ export function sqlIntake(options: SqlIntakeOptions = {}): Receiver {
  */
 function acceptBatch(payloads: readonly IntakePayload[], ctx: unknown): Promise<void> {
   return routeBatch(ctx as BatchContext, {
-    prepare: ({ core }, { event }, index) => prepare(core, event, payloads[index]!),
+    prepare({ core }, member, index) {
+      requireKeyIfOrdered(member);
+      return prepare(core, member.event, payloads[index]!);
+    },
     store: accept,
     letsKeyContinue: (error) => isThrown(error, PermanentFailure),
   });
+}
+
+/**
+ * Events without a key from SQL are accepted in any order, even if their declaration gives them one afterwards. Nothing
+ * can add the key later, so an event that an operator has requeued is accepted as it is.
+ *
+ * @throws {PermanentFailure} for such an event if one of its receivers is ordered
+ */
+function requireKeyIfOrdered({ core, event, dueAt, occurredAt }: DurableContext): void {
+  const isRequeued = dueAt > occurredAt;
+  if (event.key !== null || isRequeued) return;
+  const ordered = core.registry.receiversOf(event.name).find(needsEveryKey);
+  if (ordered === undefined) return;
+  throw new PermanentFailure(
+    `Cannot accept event "${event.name}": receiver "${ordered.key}" is ordered, but SQL passed no key; pass key => ..., ` +
+      "and requeue this delivery to accept it out of order",
+  );
 }
 
 async function accept(scope: TxScope, routed: readonly Routed<Validated>[]): Promise<void> {

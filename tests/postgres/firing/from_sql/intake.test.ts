@@ -284,12 +284,14 @@ describe("sqlIntake", () => {
     assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ id }) => id), [kept]);
   });
 
-  it("refuses an event that has no key if one of its receivers is ordered", async () => {
+  it("refuses an event that has no key if one of its receivers is ordered, until it is requeued", async () => {
     await using shop = await openShop([receiver(Changed, "see", idle, { ordered: true })]);
     await shop.fireSql(changed({ id: 1 }));
     assert.deepEqual(await deliverPending(shop.outbox), { dead: 1 });
     const [refused] = await shop.outbox.storage.findDeliveries({});
     assert.match(refused!.lastError!, /receiver "see" is ordered.*pass key =>/);
+    await requeueDead(shop.outbox);
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2 });
   });
 
   it("warns once of fields that the schema drops, but not of those that an upgrade replaces", async () => {
