@@ -28,7 +28,7 @@ export async function unroutedFindings(
       `${formatDuration(waitedMs)} to be routed`;
     const isDeclared = workers.some(({ events }) => events.includes(name));
     return [{
-      id: "W016",
+      id: "W017",
       level: "warning",
       what: isDeclared ? what : `${what}, and no relay declares it`,
       hint: isDeclared

@@ -283,9 +283,9 @@ export const plainProducerCases: Cases = {
     await given.quiet();
     const found = async (): Promise<string[]> =>
       (await checkOutbox(worker, { now: later({ minutes: 5 }) })).map(({ id, what }) => `${id} ${what}`).sort();
-    const known = 'W016 1 event named "orders.placed" has waited up to 5 minutes to be routed';
+    const known = 'W017 1 event named "orders.placed" has waited up to 5 minutes to be routed';
     const unknown =
-      'W016 1 event named "stock.reserved" has waited up to 5 minutes to be routed, and no relay declares it';
+      'W017 1 event named "stock.reserved" has waited up to 5 minutes to be routed, and no relay declares it';
     assert.deepEqual((await found()).filter((one) => /^[WR]/.test(one)), [known, unknown]);
     await deliverPending(worker);
     assert.deepEqual((await found()).filter((one) => /^[WR]/.test(one)), [unknown]);
