@@ -1,5 +1,5 @@
 import type { Core } from "../core.ts";
-import { foreignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
+import { readForeignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/contract/intake.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import { logger } from "../util/log.ts";
@@ -16,13 +16,13 @@ export const UNLISTED_CHECK_MS = 20_000;
 
 /** Warns once about each receiver whose deliveries are on their way to being orphaned, as after a rollback. */
 export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
-  const { storage, registry, clock, identity } = core;
+  const { storage, registry, clock } = core;
   // After an outage, other processes need time to announce their receivers again.
   if (core.announcingForMs() < roundMsOf(core) / 2) return;
   const unlisted = (await storage.strangers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
     .filter((key) => !hasWarned(core, "unlisted", key));
   if (unlisted.length === 0) return;
-  const foreign = foreignReceivers(await storage.applications.lastAnnouncements("relay"), identity.app);
+  const foreign = await readForeignReceivers(core, "relay");
   for (const receiver of unlisted) {
     warnOnce(core, "unlisted", receiver, () => {
       // Tested in here, so that such a receiver is looked up only once.

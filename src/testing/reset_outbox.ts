@@ -6,12 +6,16 @@ import { resetState } from "../util/resettable_state.ts";
 import { isUnderTestRunner } from "../util/test_mode.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { rejectUnknownOptions, requireFlag } from "../util/validation.ts";
+import { findOtherUse, recordTestUse } from "./test_tables.ts";
 
 const WHAT = "reset the outbox";
 
 /** Options of {@linkcode resetOutbox}. */
 export interface ResetOutboxOptions {
-  /** Deletes the data even if no test runner is detected, as under Mocha or in a seed script. Default false. */
+  /**
+   * Deletes the data even if no test runner is detected, as under Mocha or in a seed script, and even if an application
+   * uses the tables. Default false.
+   */
   readonly allowOutsideTests?: boolean;
   /** Ends the wait for background work. The call then rejects with the signal's reason, and deletes nothing. */
   readonly signal?: AbortSignal;
@@ -22,13 +26,15 @@ export interface ResetOutboxOptions {
  * of owed's tables, and discards what this process remembers about them. That includes the rows of consumers and other
  * applications in the same schema or prefix. Migrations and the application's own tables stay, and ids are not reused.
  *
- * It cannot tell a test database from a live one, which `.env` may name, so check that first. Test files that share the
- * tables must not run in parallel, as they do by default under Vitest, Jest and `node --test`.
+ * It refuses tables that were used outside a test, as those in `.env` may be, unless the storage's address ends in
+ * `_test`. Test files that share the tables must not run in parallel, as they do by default under Vitest, Jest and
+ * `node --test`.
  *
  * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`.
  *
  * @throws {Error} unless it runs under `deno test`, `bun test`, `node --test`, Vitest or Jest with a `NODE_ENV` other
  * than `production`, or `allowOutsideTests` is set
+ * @throws {Error} if an application uses the tables, unless `allowOutsideTests` is set
  * @throws {Error} while this process runs a relay or consumer of the outbox, or in `outbox.transaction` or a receiver
  * @throws {MigrationsMissing} if the schema is not up to date
  * @throws {TypeError} for an invalid option
@@ -40,8 +46,6 @@ export interface ResetOutboxOptions {
  * import { resetOutbox } from "@owed/outbox/testing";
  *
  * declare const outbox: Outbox;
- * const { address } = outbox.storage;
- * if (!/_test(\.\w+)?$/.test(address)) throw new Error(`Use a database whose name ends in _test, not ${address}`);
  *
  * beforeEach(() => resetOutbox(outbox));
  * ```
@@ -68,11 +72,23 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
 
   const pending = await core.storage.pendingMigrations();
   if (pending.length > 0) throw new MigrationsMissing(core.storage, pending);
+  if (!allowOutsideTests) await requireTestTables(core);
   await core.storage.operations.deleteAllRows();
+  await recordTestUse(core);
   resetState(core);
   resetState(core.storage);
   core.liveness.workers.forgetFailures();
   core.liveness.brokerOutages.clear();
+}
+
+async function requireTestTables(core: Core): Promise<void> {
+  const otherUse = await findOtherUse(core);
+  if (otherUse === undefined) return;
+  throw new Error(
+    `Cannot ${WHAT}: the tables at ${core.storage.address} may be live, because ${otherUse}. ` +
+      "Give the tests a database whose name ends in _test. " +
+      "If this data is disposable, pass { allowOutsideTests: true } once",
+  );
 }
 
 /** Work that outlived the reset would write into the next test. It may start more work, hence the loop. */

@@ -1,5 +1,10 @@
-import type { Core } from "../../core.ts";
-import type { LastAnnouncement } from "../../storage/contract/applications.ts";
+import { type Core, DEFAULT_APP } from "../../core.ts";
+import {
+  type DeclarationRecord,
+  isProfile,
+  type LastAnnouncement,
+  type Profile,
+} from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { logger } from "../../util/log.ts";
@@ -10,23 +15,58 @@ const log = logger(["relay"]);
 /** Returns those of the unserved receivers that this process may orphan, and warns of the others. */
 export async function withoutForeignReceivers(core: Core, unserved: readonly string[]): Promise<string[]> {
   if (unserved.length === 0) return [];
-  const owners = foreignReceivers(await core.storage.applications.lastAnnouncements("relay"), core.identity.app);
+  const owners = await readForeignReceivers(core, "relay");
   for (const receiver of unserved) {
     if (!owners.has(receiver)) continue;
     warnOnce(core, "left to another app", receiver, () => {
+      const app = owners.get(receiver)!;
       log.warn(
-        "deliveries to {receiver} wait for app {app}, which uses the same tables and has not run lately. Give each " +
-          "application its own schema or prefix. If that one is gone, cancel them",
-        { receiver, app: owners.get(receiver) },
+        `deliveries to {receiver} wait for ${describeOwner(app)}, which uses the same tables and has not run lately. ` +
+          "Give each application its own schema or prefix. If that one is gone, cancel them",
+        { receiver, app },
       );
     });
   }
   return unserved.filter((receiver) => !owners.has(receiver));
 }
 
+/** Names an owner in a log message that has the property `app`. */
+export function describeOwner(app: string): string {
+  return app === DEFAULT_APP ? "an application without a name" : "app {app}";
+}
+
+/** Reads what `ownersOfForeignReceivers` needs, and calls it. */
+export async function readForeignReceivers(core: Core, route: "relay" | "background"): Promise<Map<string, string>> {
+  const { applications } = core.storage;
+  const announcements = await applications.lastAnnouncements(route);
+  const declarations = core.identity.app === DEFAULT_APP ? await applications.declarations(route) : [];
+  return ownersOfForeignReceivers(core, announcements, declarations);
+}
+
 /**
  * Finds the receivers that belong to other applications on the same tables, and returns each one's application. Their
- * silence proves nothing, because such an application may run from a scheduler, so `app` must not orphan their rows.
+ * silence proves nothing, because such an application may run from a scheduler, so this one must not orphan their rows.
+ *
+ * Two processes that both have the default name count as different applications if they have no event in common.
+ */
+export function ownersOfForeignReceivers(
+  { identity: { app }, registry }: Pick<Core, "identity" | "registry">,
+  announcements: readonly LastAnnouncement[],
+  declarations: readonly DeclarationRecord[],
+): Map<string, string> {
+  const owners = foreignReceivers(announcements, app);
+  if (app !== DEFAULT_APP || registry.events.size === 0) return owners;
+  const { own = [], other = [] } = Object.groupBy(
+    declarations.filter((one) => isProfile(one) && one.app === app).map((one) => JSON.parse(one.definition) as Profile),
+    ({ events }) => events.some((name) => registry.events.has(name)) ? "own" : "other",
+  );
+  const keysOf = (profiles: Profile[]) => new Set(profiles.flatMap(({ receivers }) => receivers.map(({ key }) => key)));
+  for (const key of keysOf(other).difference(keysOf(own))) if (!owners.has(key)) owners.set(key, DEFAULT_APP);
+  return owners;
+}
+
+/**
+ * Finds the receivers of applications with another name than `app`, and returns each one's application.
  *
  * A receiver belongs to the application that announced it last. The exception is one that `app` has listed too, and
  * that the other has dropped since: a web process and its worker may have different names, and remove a receiver

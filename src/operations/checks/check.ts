@@ -134,7 +134,7 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
   return [
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
-    ...receiverFindings(inspection, core),
+    ...receiverFindings(inspection, declarations, core),
     ...await unroutedFindings(core, inspection, declarations),
     ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),

@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
-import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
+import { ownersOfForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
+import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { AnnouncedReceiver, Inspection, OwedCount } from "../../storage/contract/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
@@ -7,7 +8,12 @@ import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** Finds mismatches between owed deliveries, local declarations and other processes' receivers. */
-export function receiverFindings(inspection: Inspection, { registry, settings, identity: { app } }: Core): Finding[] {
+export function receiverFindings(
+  inspection: Inspection,
+  declarations: readonly DeclarationRecord[],
+  core: Core,
+): Finding[] {
+  const { registry, settings, identity: { app } } = core;
   const listed = new Set(registry.durableKeys);
   const since = inspection.now - BigInt(settings.orphanAfterMs) * 1000n;
   // Uses the same cutoff as the relay's orphan detection.
@@ -17,8 +23,9 @@ export function receiverFindings(inspection: Inspection, { registry, settings, i
   // `unrouted.ts` reports the others.
   const owing = inspection.owing.filter(({ receiverKey }) => receiverKey !== ROUTER_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);
+  const owners = ownersOfForeignReceivers(core, inspection.announced, declarations);
   return [
-    ...orphanFindings({ ...inspection, owing }, listed, elsewhere, app),
+    ...orphanFindings({ ...inspection, owing }, listed, elsewhere, owners),
     ...eventFindings(owing, registry.events, elsewhere),
     ...registry.isPlainProducer ? [] : [...elsewhere].map(([key, by]) => elsewhereFinding(key, by, app, inspection)),
     ...absentFindings(registry.durableKeys, running.filter((one) => one.app === app), inspection),
@@ -31,9 +38,8 @@ function orphanFindings(
   { owing: owedCounts, announced, now }: Inspection,
   listed: Set<string>,
   elsewhere: Elsewhere,
-  app: string,
+  owners: ReadonlyMap<string, string>,
 ): Finding[] {
-  const owners = foreignReceivers(announced, app);
   return [...sums(owedCounts.filter(({ receiverKey }) => !listed.has(receiverKey)), (one) => one.receiverKey)]
     .map(([key, count]): Finding => {
       const owed = `${deliveriesAre(count)} owed to receiver "${key}"`;

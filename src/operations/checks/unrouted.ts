@@ -1,8 +1,7 @@
 import type { Core } from "../../core.ts";
-import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import type { DeclarationRecord, Profile } from "../../storage/contract/applications.ts";
 import type { Inspection } from "../../storage/contract/operations.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
-import type { Profile } from "../shared/declarations.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 
 /** How many event names are looked at. */

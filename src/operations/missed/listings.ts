@@ -3,7 +3,12 @@
  * events, with the time at which a relay or pass began to list that pair.
  */
 import type { Core } from "../../core.ts";
-import { type Declaration, type DeclarationRecord, LISTING } from "../../storage/contract/applications.ts";
+import {
+  type Declaration,
+  type DeclarationRecord,
+  LISTING,
+  type Profile,
+} from "../../storage/contract/applications.ts";
 import type { ExpectedEvents } from "../../storage/contract/missed_events.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { lowestIdAt } from "../../util/uuid.ts";
@@ -12,7 +17,6 @@ import {
   DELETES_SUCCESSES,
   listingsOf,
   overlaps,
-  type Profile,
   profileOf,
   ROUTE,
   type StoredListing,

@@ -11,11 +11,11 @@ import {
   requireValidOptions,
 } from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
+import { type NamingFilters, withoutForeignDeliveries } from "./own_deliveries.ts";
 import { scopeOf } from "../shared/preview.ts";
 
-interface BulkOptions {
+interface BulkOptions extends NamingFilters {
   readonly target?: string;
-  readonly deliveryIds?: readonly string[];
   readonly fingerprint?: string;
   readonly limit?: number | undefined;
   readonly rate?: number | undefined;
@@ -47,12 +47,13 @@ export function requireBulkOptions(options: BulkOptions, operation: string, extr
 }
 
 /**
- * Passes the rows to `changeBatch` in batches, within the limit and rate. A dry run only counts them.
+ * Passes the rows to `changeBatch` in batches, within the limit and rate. A dry run only counts them. Other
+ * applications' rows are left out, unless the options name them.
  *
  * @param changeBatch returns how many rows it changed
  * @returns the total
  */
-export async function changeInBatches<Row extends { readonly id: string }>(
+export async function changeInBatches<Row extends { readonly id: string; readonly receiverKey: string }>(
   core: Core,
   operation: string,
   pages: AsyncIterable<readonly Row[]>,
@@ -72,7 +73,7 @@ export async function changeInBatches<Row extends { readonly id: string }>(
   };
   let done = 0;
   if (limit === 0) return done;
-  for await (const page of pages) {
+  for await (const page of withoutForeignDeliveries(core, operation, pages, options)) {
     for (let from = 0; from < page.length;) {
       const batch = page.slice(from, from += Math.min(limiter.batch, limit - done));
       for (const { id } of batch) record?.(id);

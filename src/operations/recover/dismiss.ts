@@ -6,6 +6,7 @@ import { requireKeys, requireReason, requireStatus, requireValidOptions } from "
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
+import { requireOneApplication } from "./own_deliveries.ts";
 
 /** Options of {@linkcode dismissDeliveries}. At least one filter is required, and all given filters must match. */
 export interface DismissDeliveriesOptions {
@@ -49,8 +50,11 @@ const STATUSES = ["dead", "orphaned"] as const;
  * and an ordering key that they blocked continues without them. They keep their error, its fingerprint and their
  * attempt history. Use `replayDeliveries` to run them after all. Commits in batches of 500.
  *
+ * Without `receivers` or `deliveryIds`, it skips the deliveries of other applications on the same tables.
+ *
  * @returns the number dismissed
  * @throws {TypeError} for a missing reason or filter, an unknown option, or a filter that is invalid or `undefined`
+ * @throws {TypeError} if the outbox lists no receivers, none is named, and several applications use the tables
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -69,6 +73,7 @@ const STATUSES = ["dead", "orphaned"] as const;
 export async function dismissDeliveries(outbox: Outbox, options: DismissDeliveriesOptions): Promise<Dismissed> {
   const core = coreOf(outbox, OPERATION);
   requireOptions(options);
+  await requireOneApplication(core, OPERATION, options);
   // The fingerprint covers only an error's first line, so the note on a later line leaves it unchanged.
   const note = `Dismissed: ${options.reason}`;
   const dismiss = (batch: readonly EndedRecord[]): Promise<number> =>

@@ -7,7 +7,7 @@ import { scopeOf } from "../shared/preview.ts";
 
 /** Options of {@linkcode requeueDead}. */
 export interface RequeueDeadOptions {
-  /** Only deliveries to these durable receivers. Default: all, including unregistered ones. */
+  /** Only deliveries to these durable receivers. Default: all of this application's, including removed ones. */
   readonly receivers?: readonly string[];
   /** Only deliveries to this fan-out target. */
   readonly target?: string;

@@ -26,7 +26,7 @@ export interface Retried {
   readonly retried: number;
 }
 
-type Selected = Pick<RetryableRecord, "id" | "availableAt">;
+type Selected = Pick<RetryableRecord, "id" | "receiverKey" | "availableAt">;
 
 const OPERATION = "retry deliveries";
 
@@ -76,7 +76,9 @@ async function* selection({ storage, clock }: Core, options: RetryNowOptions): A
     const read = (after?: RetryableRecord) =>
       storage.operations.retryable({ ...scan, target, includeScheduled, after, limit: BATCH_ROWS }, clock.now());
     for await (const page of pagesOf(read, signal)) {
-      for (const { id, availableAt } of page.filter(isSelected)) selected.set(id, { id, availableAt });
+      for (const { id, receiverKey, availableAt } of page.filter(isSelected)) {
+        selected.set(id, { id, receiverKey, availableAt });
+      }
     }
   }
   yield [...selected.values()].sort((a, b) => byId(a.id, b.id));

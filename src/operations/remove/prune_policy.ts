@@ -9,23 +9,20 @@ import {
   type DeclarationRecord,
   type LastAnnouncement,
   listedEventNames,
+  type Profile,
 } from "../../storage/contract/applications.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
-import { logger } from "../../util/log.ts";
-import { warnOnce } from "../../util/once.ts";
+import { owedCommand } from "../../util/command_line.ts";
 import {
   arePartsOfOne,
   eventsInUse,
   isPartOf,
   orderedReceiversIn,
   overlaps,
-  type Profile,
   profileOf,
   profilesIn,
   type StoredProfile,
 } from "../shared/declarations.ts";
-
-const log = logger(["relay"]);
 
 /** How long an application keeps the events that declare no retention. `Infinity` if that is unknown. */
 export interface AppRetention {
@@ -65,9 +62,7 @@ export async function readPrunePolicy(
   core: Core,
   olderThanMs?: number,
 ): Promise<{ policy: PrunePolicy; declarations: readonly DeclarationRecord[] }> {
-  // One after the other, so that a scheduled prune needs only one connection.
-  const declarations = await core.storage.applications.declarations();
-  const announcements = await readAnnouncements(core);
+  const { declarations, announcements } = await readRecords(core);
   return { policy: prunePolicyOf(core, declarations, announcements, olderThanMs), declarations };
 }
 
@@ -104,8 +99,8 @@ export function prunePolicyOf(
 }
 
 /**
- * The events that some relay or pass has declared. Returns null unless a plain producer's profile is stored, because the
- * declarations are also empty if they cannot be read.
+ * The events that some relay or pass has declared. Returns null unless a plain producer's profile is stored, because
+ * `check` gets no declarations if it cannot read them.
  */
 function awaitedEvents(
   { registry }: Core,
@@ -118,20 +113,21 @@ function awaitedEvents(
   return [...new Set([...own, ...routers.flatMap(({ events }) => events), ...listedEventNames(declarations)])];
 }
 
-/**
- * Returns none if this role may not read them, because a cleanup role that was made for an earlier release must work.
- */
-async function readAnnouncements(core: Core): Promise<LastAnnouncement[]> {
+/** @throws {Error} if this role may not read them, because the prune could then only guess what to keep */
+async function readRecords(
+  { storage: { applications } }: Core,
+): Promise<{ declarations: DeclarationRecord[]; announcements: LastAnnouncement[] }> {
   try {
-    return await core.storage.applications.lastAnnouncements("background");
+    // One after the other, so that a scheduled prune needs only one connection.
+    const declarations = await applications.requireDeclarations();
+    return { declarations, announcements: await applications.lastAnnouncements("background") };
   } catch (error) {
     if (rejectionScope(error) !== "statement" || error instanceof MigrationsMissing) throw error;
-    warnOnce(core, "unreadable announcements", null, () => {
-      log.warn(
-        "this prune cannot see what other processes need to keep; grant select on the tables receivers and declarations",
-      );
-    });
-    return [];
+    throw new Error(
+      "Cannot prune events without reading what other processes need to keep; " +
+        `run \`${owedCommand("migrate")}\`, or if that is done, grant select on the tables receivers and declarations`,
+      { cause: error },
+    );
   }
 }
 

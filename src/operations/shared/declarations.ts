@@ -10,25 +10,13 @@ import {
   type Declaration,
   type DeclarationRecord,
   EVENT_KIND_PREFIX,
+  isProfile,
   type LastAnnouncement,
   LISTING,
+  type Profile,
 } from "../../storage/contract/applications.ts";
 import type { Instant } from "../../util/instant.ts";
-
-/** What a process declares about its application. */
-export interface Profile {
-  /** The `retention` setting. */
-  readonly retentionMs: number;
-  /** False if that is the default. */
-  readonly isRetentionSet: boolean;
-  /** Whether pruning is off and no retention is set, so that the application may want its events for ever. */
-  readonly keepsEvents?: boolean;
-  /** Set if a relay routes its events. Release 0.9.0 gives them no deliveries if it lists no receivers. */
-  readonly isPlainProducer?: true;
-  readonly events: readonly string[];
-  /** The durable receivers, with the events that each gets. */
-  readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
-}
+import { isDeclaredTest, isUnderTestRunner } from "../../util/test_mode.ts";
 
 /** A profile, as some process last recorded it. */
 export interface StoredProfile extends Profile {
@@ -79,6 +67,8 @@ export const DELETES_SUCCESSES = "deletes successes";
  * rewritten even if unchanged, because the search for missed events compares its exact time with a listing's.
  */
 export const ROUTE = "route";
+/** Begins the name of a test's profile. */
+export const TEST_PREFIX = "(test)";
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */
 const ORDERED = "ordered";
 /** Long enough for a daily job. */
@@ -149,10 +139,17 @@ function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
 
 /** The name of the rows that describe this process, among those of its `app`. */
 export function profileNameOf(declarant: Declarant): string {
-  if (declarant.identity.app !== DEFAULT_APP) return "";
+  // A test must not overwrite the record that an application uses the tables, which `resetOutbox` looks for.
+  const prefix = isDeclaredTest() || isUnderTestRunner() ? TEST_PREFIX : "";
+  if (declarant.identity.app !== DEFAULT_APP) return prefix;
   // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
   const [firstSubscription = ""] = subscriptionsOf(profileOf(declarant));
-  return createHash("sha256").update(firstSubscription).digest("hex");
+  return prefix + createHash("sha256").update(firstSubscription).digest("hex");
+}
+
+/** Whether a test wrote this profile or other record of a process. */
+export function isOfTest({ name }: Declaration): boolean {
+  return name.startsWith(TEST_PREFIX);
 }
 
 /** The rows that a process writes when it acts in a role. */
@@ -219,8 +216,7 @@ export function profilesIn(
   announcements: readonly LastAnnouncement[],
 ): StoredProfile[] {
   const announcedApps = new Set(announcements.map(({ app }) => app));
-  return records.flatMap(({ app, kind, name, lastSeen, definition }): StoredProfile[] => {
-    if (kind !== "fires" && kind !== "delivers") return [];
+  return records.filter(isProfile).flatMap(({ app, kind, name, lastSeen, definition }): StoredProfile[] => {
     const profile = JSON.parse(definition) as Profile;
     if (!announcedApps.has(app) && profile.receivers.length > 0) return [];
     const eventKind = eventKindOf(kind, name);

@@ -35,6 +35,26 @@ export function listedEventNames(records: readonly DeclarationRecord[]): Set<str
   return new Set(listings.filter(({ hasEnded }) => !hasEnded).map(({ eventName }) => eventName));
 }
 
+/** What a process declares about its application. */
+export interface Profile {
+  /** The `retention` setting. */
+  readonly retentionMs: number;
+  /** False if that is the default. */
+  readonly isRetentionSet: boolean;
+  /** Whether pruning is off and no retention is set, so that the application may want its events for ever. */
+  readonly keepsEvents?: boolean;
+  /** Set if a relay routes its events. Release 0.9.0 gives them no deliveries if it lists no receivers. */
+  readonly isPlainProducer?: true;
+  readonly events: readonly string[];
+  /** The durable receivers, with the events that each gets. */
+  readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
+}
+
+/** Whether a declaration's definition is a `Profile`. Its kind is then the role of the process that wrote it. */
+export function isProfile<Row extends Declaration>(row: Row): row is Row & { readonly kind: "fires" | "delivers" } {
+  return row.kind === "fires" || row.kind === "delivers";
+}
+
 /** When any release of an application last announced a receiver. */
 export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
 
@@ -43,13 +63,17 @@ export interface StorageApplications {
   /** Stores an application's declarations, in place of those with the same kind and name. */
   declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
   /** Returns every application's declarations; none if the table is missing or this role may not read it. */
-  declarations(): Promise<DeclarationRecord[]>;
+  declarations(route?: "relay" | "background"): Promise<DeclarationRecord[]>;
   /**
    * Returns one entry for each receiver of each application.
    *
    * @param route `"relay"` never waits for a connection that a receiver holds, but may have to open another
    */
   lastAnnouncements(route: "relay" | "background", within?: StorageTransaction): Promise<LastAnnouncement[]>;
+  /** Like `declarations`, but rejects where that would return none, for callers that delete by what they read. */
+  requireDeclarations(): Promise<DeclarationRecord[]>;
+  /** Whether any event, or any consumer's message, is stored. */
+  hasEventsOrMessages(): Promise<boolean>;
   /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
   knownConsumers(names: readonly string[]): Promise<string[]>;
 }

@@ -23,6 +23,7 @@ const NEEDED: MysqlGrants = [
 ];
 
 const NEEDED_TO_PRUNE: MysqlGrants = [
+  ["declarations", ["select"]],
   ["events", ["update", "delete"]],
   ["dedupe_keys", ["select", "delete"]],
   ["receiver_limits", ["select", "delete"]],

@@ -21,7 +21,7 @@ const NEEDED: Grants = [
   ["receiver_successes", ["select", "insert", "update"]],
 ];
 
-const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]]];
+const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]], ["declarations", ["select"]]];
 
 const NEEDED_FOR_ORDERING: Grants = [["ordered_turns", ["select", "insert", "update"]]];
 

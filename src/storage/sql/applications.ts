@@ -1,40 +1,45 @@
-import type { StorageApplications } from "../contract/applications.ts";
+import type { DeclarationRecord, StorageApplications } from "../contract/applications.ts";
 import { rejectionScope } from "../connection/errors.ts";
 import { instant, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
-import type { Runner } from "./runner.ts";
+import type { ReadRoute, Runner } from "./runner.ts";
 import { sql } from "./template.ts";
 
 /** Implements `StorageApplications`. */
 export function applicationsOn(runner: Runner): StorageApplications {
   const db = runner.dialect;
+  const readDeclarations = (route?: ReadRoute): Promise<DeclarationRecord[]> =>
+    new Reader(runner, "read the declarations", route).rows({
+      sql: (columns) =>
+        sql`
+              select ${columns}
+              from ${db.table("declarations")} declaration
+              order by declaration.app, declaration.kind, declaration.name`,
+      columns: {
+        app: text("declaration.app"),
+        kind: text("declaration.kind"),
+        name: text("declaration.name"),
+        lastSeen: instant("declaration.last_seen"),
+        definition: text("declaration.definition"),
+      },
+    });
+
   return {
     async declare(app, declarations, now) {
       await runner.on("record the declarations").run("declare", { app, declarations, now });
     },
 
-    async declarations() {
+    async declarations(route) {
       try {
-        return await new Reader(runner, "read the declarations").rows({
-          sql: (columns) =>
-            sql`
-              select ${columns}
-              from ${db.table("declarations")} declaration
-              order by declaration.app, declaration.kind, declaration.name`,
-          columns: {
-            app: text("declaration.app"),
-            kind: text("declaration.kind"),
-            name: text("declaration.name"),
-            lastSeen: instant("declaration.last_seen"),
-            definition: text("declaration.definition"),
-          },
-        });
+        return await readDeclarations(route);
       } catch (error) {
         // Schemas and roles that were made for an earlier release must keep working.
         if (rejectionScope(error) === "statement") return [];
         throw error;
       }
     },
+
+    requireDeclarations: () => readDeclarations(),
 
     lastAnnouncements: (route, within) =>
       new Reader(runner, "read the announcements", within ? "work" : route, within).rows({
@@ -49,6 +54,18 @@ export function applicationsOn(runner: Runner): StorageApplications {
           lastSeen: instant("max(announcement.last_seen)"),
         },
       }),
+
+    async hasEventsOrMessages() {
+      const reader = new Reader(runner, "look for events and messages");
+      for (const table of ["events", "inbox", "dead_messages"] as const) {
+        const rows = await reader.rows({
+          sql: (columns) => sql`select ${columns} from ${db.table(table)} any_row limit 1`,
+          columns: { id: text("any_row.id") },
+        });
+        if (rows.length > 0) return true;
+      }
+      return false;
+    },
 
     async knownConsumers(names) {
       const reader = new Reader(runner, "look up consumers");

@@ -30,6 +30,7 @@ const needed: Readonly<Record<string, readonly string[]>> = {
   history: ["select", "insert", "delete"],
   receivers: ["select", "insert", "update", "delete"],
   receiver_successes: ["select", "insert", "update"],
+  declarations: ["select"],
 };
 
 /** A migrated schema, and a role that may do there what it is granted. */

@@ -146,19 +146,19 @@ for (const { version, url } of postgresUrls()) {
       assert.deepEqual((await applications.declarations()).map(({ app }) => app), ["shop"]);
     });
 
-    it("a cleanup role that may not read the announcements still prunes, with one warning", async () => {
-      await using database = await openAsRole(url, "relay");
-      const { storage } = database;
-      const schema = database.table("events").split(".")[0]!;
-      await database.query(`revoke all on ${database.table("receivers")} from ${roleOf(schema, "relay")}`);
-      await storage.transaction((tx) => storage.append(tx, [anEvent()], []));
-      const logs = await recordLogs();
-      await using outbox = createOutbox({ storage, receivers: [] });
-      const now = new Date(Date.now() + 91 * 86_400_000);
-      for (const events of [1, 0]) assert.deepEqual(await pruneEvents(outbox, { now }), { events, deliveries: 0 });
-      assert.equal(logs.problems().length, 1);
-      assert.match(logs.problems()[0]!, /grant select on the tables receivers and declarations/);
-    });
+    for (const table of ["receivers", "declarations"] as const) {
+      it(`a cleanup role that may not read the ${table} prunes nothing`, async () => {
+        await using database = await openAsRole(url, "relay");
+        const { storage } = database;
+        const schema = database.table("events").split(".")[0]!;
+        await database.query(`revoke all on ${database.table(table)} from ${roleOf(schema, "relay")}`);
+        await storage.transaction((tx) => storage.append(tx, [anEvent()], []));
+        await using outbox = createOutbox({ storage, receivers: [] });
+        const now = new Date(Date.now() + 91 * 86_400_000);
+        await assert.rejects(pruneEvents(outbox, { now }), /grant select on the tables receivers and declarations/);
+        assert.equal((await storage.findEvents({})).length, 1);
+      });
+    }
 
     it("the script is idempotent and accepts any schema name", async () => {
       await using database = await openAsRole(url, "relay");

@@ -31,8 +31,8 @@ export const diagnosisMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/checks/check.ts", TEST, [
     [
       "check reports no lock or outage of a healthy database",
-      "...receiverFindings(inspection, core),",
-      `...receiverFindings(inspection, core),
+      "...receiverFindings(inspection, declarations, core),",
+      `...receiverFindings(inspection, declarations, core),
       { id: "D007", level: "warning", what: "a relay is waiting for the database: DatabaseUnreachable", hint: "" },
       { id: "D008", level: "info", what: "the table deliveries is locked by another session", hint: "" },`,
       "after a rollback",

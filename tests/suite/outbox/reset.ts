@@ -11,12 +11,14 @@ import {
   runConsumer,
   runRelay,
 } from "../../../mod.ts";
-import { coreOf } from "../../../src/core.ts";
+import { coreOf, type Role } from "../../../src/core.ts";
+import { declarationsOf, TEST_PREFIX } from "../../../src/operations/shared/declarations.ts";
 import { assertFired, drainOutbox, inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { backgroundWork } from "../../support/relay.ts";
 import { dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase } from "../storage/harness.ts";
-import type { Cases } from "./given.ts";
+import { anEvent } from "../storage/samples.ts";
+import type { Cases, Given } from "./given.ts";
 import { keyedOrder, KeyedOrderPlaced, onKeyedOrder, onOrder, order, OrderPlaced } from "./samples.ts";
 
 const ENVELOPE = { event_id: "01890a5d-ac96-774b-bcce-b302099a8057", version: 1, payload: { orderId: 1 } };
@@ -49,7 +51,66 @@ async function countRows(database: OpenDatabase): Promise<Record<string, number>
   return counts;
 }
 
+/** The outbox of a test whose database has this address. */
+function outboxAt(given: Given, address: string): Outbox {
+  return given.outbox([onOrder("stock")], { storage: given.changed({ address }) });
+}
+
+/** Records what the same outbox would outside a test. */
+async function declareOutsideTest(outbox: Outbox, role: Role): Promise<void> {
+  const core = coreOf(outbox, "declare");
+  const declarations = declarationsOf(core, role).map((one) => ({ ...one, name: one.name.replace(TEST_PREFIX, "") }));
+  await core.storage.applications.declare(core.identity.app, declarations);
+}
+
 export const resetCases: Cases = {
+  ...Object.fromEntries((["fires", "delivers"] as const).map((role) => [
+    `refuses tables on which an application ${role}, although tests have used them before and since`,
+    async (given: Given) => {
+      const outbox = outboxAt(given, "postgres://db/shop");
+      await resetOutbox(outbox);
+      await declareOutsideTest(outbox, role);
+      await given.fire(outbox, order());
+      await deliverPending(outbox);
+      await assert.rejects(
+        resetOutbox(outbox),
+        /db\/shop may be live, because app "app" has .* outside a test.* _test/,
+      );
+      await assertFired(outbox, OrderPlaced, { times: 1 });
+      await resetOutbox(outbox, { allowOutsideTests: true });
+      await resetOutbox(outbox);
+    },
+  ])),
+
+  "refuses events and messages that no test has stored, and a consumer of another process": async (given) => {
+    const outbox = outboxAt(given, "postgres://db/shop");
+    await receiveMessage(billingOf(outbox), message());
+    await assert.rejects(resetOutbox(outbox), /events or messages that no test has stored/);
+    await coreOf(outbox, "empty its tables").storage.operations.deleteAllRows();
+    await given.storage.transaction((tx) => given.storage.append(tx, [anEvent()], []));
+    await assert.rejects(resetOutbox(outbox), /events or messages that no test has stored/);
+    await resetOutbox(outbox, { allowOutsideTests: true });
+    await coreOf(outbox, "beat").storage.heartbeats.write("billing-1", '{"kind":"consumer"}', 60_000);
+    await assert.rejects(resetOutbox(outbox), /the consumer billing-1 is running there/);
+  },
+
+  "empties what an earlier run of tests that only consume has left": async (given) => {
+    const first = outboxAt(given, "postgres://db/shop");
+    await resetOutbox(first);
+    await receiveMessage(billingOf(first), message());
+    const second = outboxAt(given, "postgres://db/shop");
+    await resetOutbox(second);
+    assert.equal(await receiveMessage(billingOf(second), message()), "processed");
+  },
+
+  "empties a database whose name ends in _test, whichever process has used it": async (given) => {
+    const outbox = outboxAt(given, "postgres://db/shop_test");
+    await declareOutsideTest(outbox, "delivers");
+    await given.fire(outbox, order());
+    await resetOutbox(outbox);
+    await given.nothing();
+  },
+
   "empties every table except the migrations and the application's": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
@@ -74,9 +135,10 @@ export const resetCases: Cases = {
     assert.deepEqual(Object.keys(before).filter((name) => before[name] === 0), [], "Give each table a row above");
 
     await resetOutbox(outbox);
+    // One declaration records that tests use the tables.
     const left = Object.entries(await countRows(database)).filter(([, rows]) => rows > 0);
     const { migrations, migrations_additive } = before;
-    assert.deepEqual(Object.fromEntries(left), { migrations, migrations_additive, notes: 1 });
+    assert.deepEqual(Object.fromEntries(left), { migrations, migrations_additive, notes: 1, declarations: 1 });
   },
 
   "the same test passes twice, with new delivery ids": async (given) => {

@@ -4,6 +4,7 @@ import {
   checkOutbox,
   type CreateOutboxOptions,
   deliverPending,
+  dismissDeliveries,
   event,
   type EventInstance,
   type Finding,
@@ -13,6 +14,7 @@ import {
   type PruneEventsOptions,
   type Receiver,
   receiver,
+  requeueDead,
   unblockKey,
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
@@ -155,9 +157,9 @@ export const sharedTableCases: Cases = {
       await ran(given, [on(events, `ledger${index}`)], { ...app("billing", index + 1), release: `v${index}` });
     }
     const rows = await given.database.query(
-      `select name from ${given.database.table("declarations")} where kind like '%delivers' order by name`,
+      `select name from ${given.database.table("declarations")} where kind like '%delivers%' order by name`,
     );
-    assert.deepEqual(rows.map(({ name }) => name), ["", "invoice.paid", "order.placed"]);
+    assert.deepEqual(rows.map(({ name }) => name), ["(test)", "invoice.paid", "order.placed"]);
   },
 
   "each application's events keep its own retention": async (given) => {
@@ -426,6 +428,40 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await deliverPending(billing), { succeeded: 1 });
   },
 
+  "an unnamed application does not orphan the deliveries of another unnamed one": async (given) => {
+    const billing = given.outbox([on(Paid, "ledger")]);
+    await fired(given, billing, Paid(null));
+    assert.deepEqual(await living(clocked(given, [on(Placed, "receipt")]), 40), {});
+    assert.match(given.logs.problems().join("\n"), /^[^\n]*ledger wait for an application without a name[^\n]*$/);
+    assert.deepEqual(await deliverPending(billing), { succeeded: 1 });
+  },
+
+  "an unnamed application orphans a receiver that it has removed with its event": async (given) => {
+    await fired(given, given.outbox([on(Paid, "audit"), on(Placed, "receipt")]), Paid(null));
+    assert.deepEqual(await living(clocked(given, [on(Placed, "receipt")]), 20), { orphaned: 1 });
+  },
+
+  ...Object.fromEntries([true, false].map((isNamed) => [
+    `recovery leaves ${isNamed ? "a named" : "an unnamed"} application's deliveries to it, unless they are named`,
+    async (given: Given) => {
+      const refusing = (type: typeof Paid, key: string): Receiver =>
+        receiver(type, key, () => Promise.reject(new PermanentFailure("refused")));
+      const dismissAll = { status: "dead", reason: "not needed" } as const;
+      await ran(given, [refusing(Paid, "ledger")], app(isNamed ? "billing" : undefined), Paid(null));
+      const withoutModule = given.outbox([]);
+      assert.deepEqual(await dismissDeliveries(withoutModule, { ...dismissAll, dryRun: true }), { dismissed: 1 });
+      const shop = await ran(given, [refusing(Placed, "receipt")], app(isNamed ? "shop" : undefined), Placed(null));
+      await assert.rejects(dismissDeliveries(withoutModule, dismissAll), /several applications use these tables/);
+
+      assert.deepEqual(await requeueDead(shop), { requeued: 1 });
+      await deliverPending(shop);
+      assert.deepEqual(await dismissDeliveries(shop, dismissAll), { dismissed: 1 });
+      assert.deepEqual(await given.outcomes(), ["ledger dead 1", "receipt cancelled 1"]);
+      assert.match(given.logs.problems().join(), /did not dismiss deliveries of receiver ledger, which belongs to/);
+      assert.deepEqual(await dismissDeliveries(shop, { ...dismissAll, receivers: ["ledger"] }), { dismissed: 1 });
+    },
+  ])),
+
   "a receiver that one application has dropped stays with another that lists it": async (given) => {
     const shop = clocked(given, [on(Placed, "receipt")], app("shop"));
     await given.storage.announce({
@@ -590,7 +626,7 @@ export const sharedTableCases: Cases = {
     assert.match((await clashes(worker)).join("\n"), /^info: receiver "email" .* "mailer" and "worker"[^\n]*$/);
   },
 
-  "a process that cannot record its declarations warns once, and works": async (given) => {
+  "a process that cannot record its declarations warns once, and delivers but does not prune": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
     await database.query(`drop table ${database.table("declarations")}`);
@@ -600,7 +636,8 @@ export const sharedTableCases: Cases = {
       { ...app("billing", 30), storage: database.storage },
       Paid(null),
     );
-    assert.deepEqual(await pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), { events: 1, deliveries: 1 });
+    await assert.rejects(pruneEvents(outbox, { now: later({ hours: 24 * 91 }) }), /migrat/);
+    assert.deepEqual((await database.storage.findDeliveries({})).map(({ status }) => status), ["succeeded"]);
     assert.equal(given.logs.problems("firing").length, 1);
     assert.match(
       given.logs.problems("firing")[0]!,
