@@ -102,8 +102,8 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
     verb: "Cancel",
     pastTense: "Cancelled",
     noun: "delivery",
-    explanation:
-      "Pending, failed and scheduled deliveries will not run unless they are restored. Claimed ones are skipped.",
+    explanation: "Owed, dead and orphaned deliveries will not run unless they are restored. An attempt that is " +
+      "running may still succeed.",
     isDestructive: true,
     reason: "required",
     selectors: DELIVERY_SELECTORS,

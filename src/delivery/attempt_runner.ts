@@ -3,10 +3,12 @@ import { rejectSelfDeadlock } from "../firing/ambient.ts";
 import type { VersionSkew } from "../retry/version_skew.ts";
 import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { captureContext } from "../util/async_context.ts";
+import { realTimers } from "../util/clock.ts";
 import { errorType, logger, LogThrottle } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
 import type { WriteOutage } from "../util/write_outage.ts";
 import { Attempt } from "./attempt/attempt.ts";
+import type { CancellationCheck } from "./attempt/cancellation_check.ts";
 import { commit } from "./completer/commit.ts";
 import { Completer, type CompleterOptions } from "./completer/completer.ts";
 import { AttemptTimeouts } from "./executor/attempt_timeouts.ts";
@@ -50,6 +52,7 @@ export interface AttemptScheduler {
 /** The collaborators of {@linkcode AttemptRunner}. */
 export interface AttemptRunnerDependencies {
   readonly leases: LeaseRenewer;
+  readonly cancellations: CancellationCheck;
   readonly pauses: PauseCache;
   readonly limiter: Limiter | undefined;
   readonly scheduler: AttemptScheduler;
@@ -82,6 +85,7 @@ export class AttemptRunner implements Runner {
   readonly #core: Core;
   readonly #options: AttemptRunnerOptions;
   readonly #leases: LeaseRenewer;
+  readonly #cancellations: CancellationCheck;
   readonly #pauses: PauseCache;
   readonly #limiter: Limiter | undefined;
   readonly #scheduler: AttemptScheduler;
@@ -100,6 +104,7 @@ export class AttemptRunner implements Runner {
     this.#core = core;
     this.#options = options;
     this.#leases = dependencies.leases;
+    this.#cancellations = dependencies.cancellations;
     this.#pauses = dependencies.pauses;
     this.#limiter = dependencies.limiter;
     this.#scheduler = dependencies.scheduler;
@@ -115,6 +120,7 @@ export class AttemptRunner implements Runner {
     };
     this.batches = new OpenBatches(
       this.#timeouts,
+      this.#cancellations,
       soloDeliveriesOf(core),
       (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs),
     );
@@ -124,7 +130,9 @@ export class AttemptRunner implements Runner {
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
   accept(rows: readonly ClaimedDelivery[], claimedAt: number): readonly Attempt[] {
     const { orphanAfterMs, runsUntilStopped } = this.#options;
-    const options = { claimedAt, orphanAfterMs, runsUntilStopped, isolate: this.#isolate };
+    // Fake timers replace `performance.now`, so `claimedAt` may be on another clock.
+    const checkedAt = realTimers.now() - (performance.now() - claimedAt);
+    const options = { claimedAt, checkedAt, orphanAfterMs, runsUntilStopped, isolate: this.#isolate };
     const attempts = groupForBatches(rows.map((row) => new Attempt(this.#core, row, options)));
     // A caller's transaction keeps its rows locked, so their leases need no renewal.
     if (!this.#options.within) this.#leases.add(attempts, claimedAt);
@@ -160,6 +168,7 @@ export class AttemptRunner implements Runner {
       const isInTransaction = this.#options.within !== undefined;
       const decoding = attempt.outcome ? undefined : decode(this.#core, attempt, this.#versionSkew, isInTransaction);
       if (decoding) await decoding;
+      for (let checking; (checking = this.#cancellations.check(attempt));) await checking;
       if (!attempt.outcome && this.#isForTaskQueue(attempt)) await this.#enqueue(attempt);
       if (!attempt.outcome) this.#begin(attempt);
       await this.#inMiddleware(attempt);

@@ -14,6 +14,7 @@ import type { Completer, DeliveryCounts } from "./completer/completer.ts";
 import type { SettlementBatcherOptions } from "./completer/settlement_batcher.ts";
 import { type ClaimResult, Fetcher, type FetcherOptions } from "./fetcher/fetcher.ts";
 import { HandOver } from "./fetcher/hand_over.ts";
+import { CancellationCheck } from "./attempt/cancellation_check.ts";
 import { LeaseRenewer } from "./attempt/lease_renewer.ts";
 import { Limiter } from "./limits/limiter.ts";
 import { localSlotsOf } from "./limits/local_slots.ts";
@@ -152,7 +153,11 @@ export class DeliveryPipeline implements Disposable {
     });
     this.breaker = new CircuitBreaker(core, admission, ambiguousFailures, recentDeliveries, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
-    const forRunner = { leases, pauses, limiter, outage, openingOutage, scheduler, state: shared };
+    const cancellations = new CancellationCheck(
+      (fences) => storage.operations.claimStates(fences, within),
+      () => this.scheduler.unfinished,
+    );
+    const forRunner = { leases, cancellations, pauses, limiter, outage, openingOutage, scheduler, state: shared };
     const runner = this.runner = new AttemptRunner(core, resolved, forRunner);
     this.completer = runner.completer;
     this.scheduler = new Scheduler(core, { admission, pauses, orderingKeys, limiter, runner, onClaimable });

@@ -62,6 +62,8 @@ export interface AmbientTransaction {
   held?: StorageTransaction | undefined;
   /** Set inside `joining`, where user code begins and ends transactions, so none may be open at the moment. */
   readonly joining?: JoiningCall | undefined;
+  /** Set if this stands for a receiver's transaction: the deliveries that the receiver is running. */
+  deliveryIds?: readonly string[];
   /** The next enclosing transaction. */
   readonly outer: AmbientTransaction | undefined;
 }
@@ -130,6 +132,14 @@ export function openTransaction(core: Core, inner?: AmbientTransaction): Ambient
   let current = inner ? inner.outer : storage.getStore()?.transaction;
   while (current !== undefined && !(current.open && current.of === core.storage)) current = current.outer;
   return current;
+}
+
+/** The deliveries of the innermost receiver that is running on this outbox's database, if any. */
+export function runningDeliveryIds(core: Core): readonly string[] {
+  for (let current = storage.getStore()?.transaction; current !== undefined; current = current.outer) {
+    if (current.deliveryIds !== undefined && current.of === core.storage) return current.deliveryIds;
+  }
+  return [];
 }
 
 /** Whether this transaction or one around it is open, on any database. */

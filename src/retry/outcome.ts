@@ -8,6 +8,7 @@
  * - `unrecorded`: the connection failed, so it is unknown whether the work committed.
  * - `undeclaredEvent`, `newerVersion`: the row needs another release, and has been seen here for `firstSeenAgoMs`.
  * - `removedEvent`: the event was erased, or deleted by hand.
+ * - `cancelled`: the delivery was cancelled after a claim, so the handler was not run.
  * - `released`: the claim is given up without an attempt. It has a `reason` if the receiver asked for that.
  * - `enqueued`: the row was sent to the task queue, whose worker records the outcome.
  * - `notEnqueued`: it could not be sent there, and will be claimed again.
@@ -23,6 +24,7 @@ export type Outcome =
   | { readonly kind: "undeclaredEvent"; readonly firstSeenAgoMs: number }
   | { readonly kind: "newerVersion"; readonly firstSeenAgoMs: number }
   | { readonly kind: "removedEvent"; readonly reason: string }
+  | { readonly kind: "cancelled"; readonly reason: string }
   | { readonly kind: "lapsedTooOften" }
   | { readonly kind: "enqueued" }
   | { readonly kind: "notEnqueued" }

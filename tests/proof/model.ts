@@ -23,6 +23,10 @@ export interface ModelRow {
   /** Completion time, or `"then"` if only the database knows it. */
   completedAt: Instant | "then" | null;
   lastError: string | null;
+  /** The reason of a cancellation that found it claimed. */
+  cancelReason?: string | undefined;
+  /** Whether it was dead or orphaned when it was cancelled. */
+  isDismissed?: boolean;
 }
 
 /** The expected state of an event. */
@@ -106,6 +110,9 @@ export class Model {
     if (dueAt !== null) row.availableAt = row.dueAt = dueAt;
     row.lastError = error ?? row.lastError;
     if (completes) row.completedAt = now;
+    if (row.cancelReason !== undefined && status !== "succeeded") {
+      Object.assign(row, { status: "cancelled", completedAt: now, lastError: row.cancelReason });
+    }
     return "applied";
   }
 
@@ -142,19 +149,29 @@ export class Model {
       leasedUntil: null,
       completedAt: null,
       lastError: null,
+      cancelReason: undefined,
+      isDismissed: false,
     });
   }
 
   cancel(ids: readonly bigint[], reason: string, now: Instant): bigint[] {
     const rows = ids.map((id) => this.rows.get(id)).filter((row) => row !== undefined)
-      .filter((row) => this.isOwed(row) && this.isFree(row, now));
+      .filter(({ status }) => status !== "succeeded" && status !== "cancelled")
+      .filter((row) => this.isFree(row, now) || row.cancelReason === undefined);
     for (const row of rows) {
+      const isInTaskQueue = row.availableAt === row.leasedUntil;
+      if (!this.isFree(row, now) && !isInTaskQueue) {
+        row.cancelReason = reason;
+        continue;
+      }
+      const isDismissed = !this.isOwed(row);
       Object.assign(row, {
         status: "cancelled",
         completedAt: now,
-        lastError: reason,
+        lastError: isDismissed ? `${row.lastError}\n${reason}` : reason,
         claimedBy: null,
         leasedUntil: null,
+        isDismissed,
       });
     }
     return rows.map(({ id }) => id);
@@ -169,8 +186,8 @@ export class Model {
       if (event.deleteWhen === "settled") return true;
       const keptMs = event.retentionSeconds === null ? retentionMs : event.retentionSeconds * 1000;
       const repairMicros = BigInt(Math.min(keptMs, 7 * 86_400_000)) * 1000n;
-      const awaitsRepair = ({ id, status, completedAt }: ModelRow): boolean =>
-        (status === "dead" || status === "orphaned") &&
+      const awaitsRepair = ({ id, status, completedAt, isDismissed }: ModelRow): boolean =>
+        (status === "dead" || status === "orphaned" || isDismissed === true) &&
         now - (completedAt === "then" ? storedEnds.get(`${id}`) : completedAt)! < repairMicros;
       return event.recordedAt + BigInt(keptMs) * 1000n < now && !rows.some(awaitsRepair);
     };

@@ -54,6 +54,7 @@ export const REACHED = [
   "added by a replay",
   "requeued",
   "cancelled",
+  "cancelled while claimed",
   "pruned",
   "ended as an orphan",
 ] as const;
@@ -220,6 +221,7 @@ export class Play {
       this.#model.lease(row, this.#name(worker), LEASE_MS, this.#now);
       const { fence, attempts, lapses, event, owedSince } = claimed[i]!;
       assert.deepEqual(fence, fenceOf(row));
+      assert.equal(claimed[i]!.cancelReason, row.cancelReason ?? null, "the request to cancel");
       const seen = { attempts, lapses, owedSince, eventId: event.id };
       assert.deepEqual(seen, {
         attempts: row.attempts,
@@ -306,6 +308,7 @@ export class Play {
     if (events.length === 0) return;
     const { id } = events[event % events.length]!;
     const deliveries = to.map((receiverKey) => aDelivery({ id }, { receiverKey, maxAttempts: 3 }));
+    await completeStorage(this.#storage).operations.pruneCancellations();
     const answer = await this.#storage.reopen([{ eventId: id, deliveries }], this.#now);
     const rows = [...this.#model.rows.values()].filter(({ eventId }) => eventId === id);
     const ended = rows.filter((row) => to.includes(row.receiver) && !this.#model.isOwed(row));
@@ -335,6 +338,10 @@ export class Play {
     const expected = this.#model.cancel(ids, "no longer", this.#now);
     assert.deepEqual(cancelled.map(Number).sort(), expected.map(Number).sort(), "cancelled");
     this.#reach("cancelled", cancelled.length);
+    this.#reach(
+      "cancelled while claimed",
+      expected.filter((id) => this.#model.isOwed(this.#model.rows.get(id)!)).length,
+    );
   }
 
   async #prune({ maxRows }: Of<"prune">): Promise<void> {

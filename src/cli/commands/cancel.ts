@@ -1,7 +1,6 @@
 import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { owedCommand } from "../../util/command_line.ts";
 import { cancelDeliveries } from "../../operations/recover/cancel.ts";
 import {
   appArgument,
@@ -16,7 +15,7 @@ import {
 import { changeDeliveries } from "../bulk_change.ts";
 import { reasonOption } from "../bulk_options.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";
-import { pluralize, printNotice } from "../output.ts";
+import { pluralize } from "../output.ts";
 import { UsageError } from "../exit_codes.ts";
 import { deliveryIdOption, deliveryIdsOf, eventIdOption, eventIdsOf, receiverOption } from "../ids.ts";
 import { printChange } from "../skipped.ts";
@@ -45,9 +44,10 @@ const parser = object({
 
 /** `owed cancel [APP] --reason TEXT`. */
 export const cancel: Command = defineCommand("cancel", parser, {
-  brief: message`Cancel deliveries that are owed and not claimed.`,
-  description: message`Cancels pending, failed, released and lapsed deliveries; skips claimed and settled ones. At \
-least one filter is required, and all must match. Use replay to undo, and dismiss for dead or orphaned deliveries.`,
+  brief: message`Cancel deliveries that have not succeeded.`,
+  description:
+    message`Cancels owed, dead and orphaned deliveries, so that no further attempt starts. A running attempt \
+may still succeed. At least one filter is required, and all must match. Use replay to undo.`,
   footer: exampleFooter(
     [
       'owed cancel ./shop/outbox.ts --receiver old.report --reason "the report is gone"',
@@ -78,10 +78,6 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
       question: (count) => `Cancel ${pluralize(count, "delivery", "deliveries")} in ${label}?`,
     });
     if (cancelled === 0) await warnUnknownEvent(app, event);
-    if (skipped.dead || skipped.orphaned) {
-      const dismiss = owedCommand("dismiss", ["--delivery-id", "-"], ["--reason", reason], "--yes");
-      printNotice(`owed: to cancel dead or orphaned deliveries, use "${dismiss}" with their ids as its input`);
-    }
     const what = pluralize(cancelled, "delivery", "deliveries");
     await printChange(json, { cancelled, dryRun }, skipped, () => `${what} ${dryRun ? "would be " : ""}cancelled.`);
     return code;

@@ -29,6 +29,7 @@ const NOT_RUN: Partial<Record<Outcome["kind"], string>> = {
   undeclaredEvent: "it does not listen to the event in this release",
   newerVersion: "the event is of a newer release",
   removedEvent: "the event was erased or deleted",
+  cancelled: "a cancellation came after its claim",
   lapsedTooOften: "it was claimed too often without an outcome",
 };
 

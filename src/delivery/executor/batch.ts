@@ -3,6 +3,7 @@ import { NO_SCOPE, runWithAmbient } from "../../firing/ambient.ts";
 import { requireSuccess } from "../../retry/returned_value.ts";
 import type { TargetSlot } from "../admission/target_shares.ts";
 import type { Attempt, AttemptBatch } from "../attempt/attempt.ts";
+import type { CancellationCheck } from "../attempt/cancellation_check.ts";
 import { DurableBatchContext } from "./batch_context.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
@@ -23,6 +24,7 @@ export class Batch implements AttemptBatch {
   /** The slot that its members share, if the receiver has targets. */
   slot: TargetSlot | undefined;
   readonly #timeouts: AttemptTimeouts;
+  readonly #cancellations: CancellationCheck;
   readonly #lingerMs: number;
   readonly #onClose: OnClose;
   /** In claim order. */
@@ -38,8 +40,9 @@ export class Batch implements AttemptBatch {
   #isClosed = false;
   #running: readonly Attempt[] = [];
 
-  constructor(timeouts: AttemptTimeouts, lingerMs: number, onClose: OnClose) {
+  constructor(timeouts: AttemptTimeouts, cancellations: CancellationCheck, lingerMs: number, onClose: OnClose) {
     this.#timeouts = timeouts;
+    this.#cancellations = cancellations;
     this.#lingerMs = lingerMs;
     this.#onClose = onClose;
     void this.#run();
@@ -114,6 +117,7 @@ export class Batch implements AttemptBatch {
   async #run(): Promise<void> {
     await this.#gathered.promise;
     await this.#closed;
+    for (let checking; (checking = this.#cancellations.checkAll(this.#members));) await checking;
     const attempts = [...this.#members].filter(({ outcome }) => outcome === undefined);
     const [first] = attempts;
     if (first === undefined) return;
@@ -127,6 +131,7 @@ export class Batch implements AttemptBatch {
     const context = new DurableBatchContext(attempts);
     // A batch has no single causing event; only events fired through one of its deliveries have a cause.
     const ambient = { cause: undefined, scope: NO_SCOPE, transaction: first.context!.ambient.transaction };
+    ambient.transaction.deliveryIds = attempts.map(({ fence }) => fence.id);
     const handler = first.receiver!.handler as unknown as BatchHandler;
     try {
       // The handler serves all members, so it must not inherit the async context of any one's middleware.

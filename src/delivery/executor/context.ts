@@ -249,14 +249,16 @@ export class DurableContext implements AttemptContext, FiringSource {
 class ReceiverAmbient implements Ambient, AmbientTransaction {
   readonly of: Core["storage"];
   open: boolean;
+  deliveryIds: readonly string[];
   readonly outer: AmbientTransaction | undefined;
   readonly #eventId: string;
   readonly #correlationId: string | null;
   readonly #receiverKey: string;
 
-  constructor(core: Core, { event, receiverKey }: ClaimedDelivery, open: boolean) {
+  constructor(core: Core, { fence, event, receiverKey }: ClaimedDelivery, open: boolean) {
     this.of = core.storage;
     this.open = open;
+    this.deliveryIds = [fence.id];
     this.outer = ambient()?.transaction;
     this.#eventId = event.id;
     this.#correlationId = event.correlationId;

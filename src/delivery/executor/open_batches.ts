@@ -3,6 +3,7 @@ import { SLOT_WAIT_TIMEOUT_MS } from "../admission/admission.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import type { BatchGroup } from "../admission/target_shares.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import type { CancellationCheck } from "../attempt/cancellation_check.ts";
 import type { AttemptTimeouts } from "./attempt_timeouts.ts";
 
 const ISOLATION_INTERVAL = 5;
@@ -21,6 +22,7 @@ export class OpenBatches {
   readonly #timeouts: AttemptTimeouts;
   readonly #solo: Map<string, true>;
   readonly #onClosed: OnClosed;
+  readonly #cancellations: CancellationCheck;
   readonly #open = new Map<unknown, { readonly batch: Batch; readonly receiverKey: string; readonly max: number }>();
   /**
    * The current batch size of each receiver with `circuitBreaker`. It halves with each failed batch, and doubles with
@@ -29,10 +31,16 @@ export class OpenBatches {
   readonly #slowStart = new Map<string, number>();
 
   /** @param solo the ids of deliveries that must run alone; see `shared_errors.ts` */
-  constructor(timeouts: AttemptTimeouts, solo: Map<string, true>, onClosed: OnClosed) {
+  constructor(
+    timeouts: AttemptTimeouts,
+    cancellations: CancellationCheck,
+    solo: Map<string, true>,
+    onClosed: OnClosed,
+  ) {
     this.#solo = solo;
     this.#timeouts = timeouts;
     this.#onClosed = onClosed;
+    this.#cancellations = cancellations;
   }
 
   /** Whether the attempt would join an open batch. */
@@ -60,8 +68,9 @@ export class OpenBatches {
     // A rate limit counts a row for one period from its claim. Both waits below are capped at a fraction of that
     // period, so that the handler starts while the row is still counted.
     const periodMs = Math.min(rate?.perMs ?? Infinity, perTarget?.rate?.perMs ?? Infinity);
+    const lingerMs = Math.min(policy.batch.lingerMs, periodMs / 2);
     const open = this.#open.get(key)?.batch;
-    const batch = open ?? new Batch(this.#timeouts, Math.min(policy.batch.lingerMs, periodMs / 2), (members) => {
+    const batch = open ?? new Batch(this.#timeouts, this.#cancellations, lingerMs, (members) => {
       this.#open.delete(key);
       return this.#onClosed(members, Math.min(SLOT_WAIT_TIMEOUT_MS, periodMs / 8));
     });

@@ -25,7 +25,7 @@ export function applicableActions(
   if (hasPayload && status === "dead") actions.push("requeue");
   if (canReplay && status === "cancelled") actions.push("restore");
   if (canReplay && (status === "succeeded" || status === "orphaned")) actions.push("replayDeliveries");
-  if (isWaiting) actions.push("cancel");
+  if (isWaiting || status === "claimed") actions.push("cancel");
   if (status === "dead" || status === "orphaned") actions.push("dismiss");
   return actions;
 }

@@ -3,7 +3,7 @@ import type { Tx } from "../../declaration/context.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import { isSupported } from "../../storage/contract/backend.ts";
 import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
-import { rejectSelfDeadlock } from "../../firing/ambient.ts";
+import { rejectSelfDeadlock, runningDeliveryIds } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
 import type { Progress } from "../../util/progress.ts";
 import { byId } from "../../storage/sql/claimed.ts";
@@ -24,10 +24,6 @@ import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
-import { logger } from "../../util/log.ts";
-import { warnOnce } from "../../util/once.ts";
-
-const log = logger(["operations"]);
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -51,7 +47,7 @@ export interface CancelDeliveriesOptions {
   readonly reason: string;
   /** At most this many, the oldest first; 0 means none. Default: all. */
   readonly limit?: number;
-  /** Counts matching rows, including locked ones, without changing them. */
+  /** Counts the deliveries that would be cancelled, without changing them. */
   readonly dryRun?: boolean;
   /**
    * Aborts between batches; the call rejects with the signal's reason. Outside a transaction, batches reported to
@@ -64,7 +60,7 @@ export interface CancelDeliveriesOptions {
 
 /** What {@linkcode cancelDeliveries} did. */
 export interface Cancelled {
-  /** The number of deliveries cancelled. */
+  /** The number of deliveries cancelled. It includes running ones, whose attempt may still succeed. */
   readonly cancelled: number;
 }
 
@@ -87,13 +83,17 @@ const OPTIONS = [
 const PAGE_IDS = 100_000;
 
 /**
- * Cancels pending, failed, released and lapsed deliveries, storing the reason as their last error. Skips settled
- * and claimed ones, even if they have not started. A worker whose lease lapsed can no longer record its outcome. Use
- * `replayDeliveries` to undo, and `dismissDeliveries` for dead or orphaned ones.
+ * Cancels deliveries that have not succeeded, storing the reason as their last error. Once the cancellation has
+ * committed, no attempt of theirs starts. Dead and orphaned ones are dismissed. Use `replayDeliveries` to undo.
+ *
+ * A running attempt may finish. If it succeeds, so does its delivery; any other outcome ends it as cancelled. If a
+ * worker has claimed a matching delivery, the call takes about 250 ms longer. A receiver never cancels the deliveries
+ * that it is running.
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
- * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key
+ * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key; and for a `key` or
+ * `target` that a named event or receiver cannot have
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -119,14 +119,16 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
   try {
     const { core, within } = deliveryTarget(into, OPERATION);
     const filter = filterOf(options);
+    rejectImpossibleMatch(core, options);
+    const ownIds = runningDeliveryIds(core);
     // A storage written before targets could be selected would ignore the filter, and cancel every target.
     if (filter.target !== undefined && !isSupported(core.storage.targets.count)) {
       throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);
     }
     options.signal?.throwIfAborted();
-    if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, options, scope.storageTx));
+    if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, ownIds, options, scope.storageTx));
     rejectSelfDeadlock(core, OPERATION);
-    return cancel(core, filter, options, undefined);
+    return cancel(core, filter, ownIds, options, undefined);
   } catch (error) {
     return Promise.reject(error);
   }
@@ -160,9 +162,11 @@ function filterOf(options: CancelDeliveriesOptions): Filter {
   return { receiverKeys: receivers, target, eventIds, eventName, deliveryIds };
 }
 
+/** @param ownIds the deliveries of the receiver that calls this, which are left out */
 async function cancel(
   core: Core,
   filter: Filter,
+  ownIds: readonly string[],
   options: CancelDeliveriesOptions,
   within: StorageTransaction | undefined,
 ): Promise<Cancelled> {
@@ -182,7 +186,7 @@ async function cancel(
         : await operations.cancellableOfKey(key, next, core.clock.now(), within);
       more = page.length === atMost;
       after = page.at(-1);
-      const ids = page.filter((id) => confirmed?.includes(id) ?? true).slice(0, limit - done);
+      const ids = page.filter((id) => !ownIds.includes(id) && (confirmed?.includes(id) ?? true)).slice(0, limit - done);
       if (record) ids.forEach(record);
       const before = done;
       for (const batch of dryRun ? [] : batchesOf(ids)) {
@@ -196,24 +200,31 @@ async function cancel(
   const { receiverKeys = [] } = filter;
   const found = done > 0 && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
   await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
-  if (key !== undefined) warnOfKeylessReceivers(core, receiverKeys);
   return { cancelled: done };
 }
 
-function warnOfKeylessReceivers(core: Core, receiverKeys: readonly string[]): void {
-  const { receivers } = core.registry;
+/** Such a cancellation would find nothing, and the work that it is meant to stop would run. */
+function rejectImpossibleMatch({ registry }: Core, options: CancelDeliveriesOptions): void {
+  const { receivers = [], event, key, target } = options;
+  const named = receivers.flatMap((receiverKey) => registry.receivers.get(receiverKey) ?? []);
+  const untargeted = named.find(({ policy }) => policy.targets === undefined);
+  if (target !== undefined && untargeted !== undefined) {
+    throw new TypeError(
+      `Cannot ${OPERATION} by target: receiver "${untargeted.key}" has no targets; leave out the target, or select ` +
+        `by eventIds or deliveryIds`,
+    );
+  }
   // An event that is fired from SQL can have a key that it does not declare.
-  if (receivers.has(INTAKE_KEY)) return;
-  for (const receiverKey of receiverKeys) {
-    const receiver = receivers.get(receiverKey);
-    const events = receiver === undefined ? [] : eventsNamedBy(receiver);
-    const isKeyless = events.length > 0 && events.every(({ key }) => key === undefined);
-    if (!isKeyless) continue;
-    warnOnce(core, "cancel by key", receiverKey, () => {
-      log.warn("cancelling by key finds nothing for receiver {receiver}; give its events the option key", {
-        receiver: receiverKey,
-      });
-    });
+  if (key === undefined || registry.receivers.has(INTAKE_KEY)) return;
+  const advice = "give event() the option key, or select by eventIds";
+  const declared = typeof event === "string" ? registry.events.get(event) : event;
+  if (declared !== undefined && declared.key === undefined) {
+    throw new TypeError(`Cannot ${OPERATION} by key: event "${declared.name}" has no key; ${advice}`);
+  }
+  for (const receiver of named) {
+    const events = eventsNamedBy(receiver);
+    if (events.length === 0 || events.some((one) => one.key !== undefined)) continue;
+    throw new TypeError(`Cannot ${OPERATION} by key: no event of receiver "${receiver.key}" has a key; ${advice}`);
   }
 }
 

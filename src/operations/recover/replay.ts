@@ -127,6 +127,8 @@ export async function replay(
   let [done, reopened, added] = [0, 0, 0];
   for (const batch of batchesOf(reopenings)) {
     options.signal?.throwIfAborted();
+    // An old request would cancel its delivery again.
+    if (!options.dryRun) await core.storage.operations.pruneCancellations();
     const part = options.dryRun
       ? await countChanges(core, batch, (counts) => counts.reopened + counts.added, options)
       : await core.storage.reopen(batch, core.clock.now());

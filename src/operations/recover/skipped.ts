@@ -20,7 +20,7 @@ export type SkipReason =
 export type Skipped = Partial<Record<SkipReason, number>>;
 
 const ELIGIBLE: Readonly<Record<"cancel" | "dismiss" | "requeue" | "retry" | "replay", readonly Status[]>> = {
-  cancel: ["pending", "failed"],
+  cancel: ["pending", "failed", "claimed", "dead", "orphaned"],
   dismiss: ["dead", "orphaned"],
   requeue: ["dead"],
   retry: ["pending", "failed"],

@@ -12,6 +12,7 @@ export const EXPIRY_STEPS: readonly CleanupStep[] = [
   "ordinary",
   "own",
   "pruneTargets",
+  "pruneCancellations",
   "pruneStranded",
 ];
 

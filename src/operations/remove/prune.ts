@@ -298,6 +298,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
     });
   }
   if (only === undefined) await pruneTargets(core, plan, nowOf(), signal);
+  if (only === undefined && await plan.shouldRun("pruneCancellations")) await operations.pruneCancellations();
   return { events, deliveries };
 }
 

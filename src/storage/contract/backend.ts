@@ -28,6 +28,8 @@ import { NO_STANDBY, type StorageStandby } from "./standby.ts";
 import type { Migration, Storage, StorageFailover, StorageTransaction } from "./storage.ts";
 import type { StorageTargets } from "./targets.ts";
 import type { StorageWaits, TableLock } from "./waits.ts";
+import type { ClaimState } from "./cancellation.ts";
+import type { Fence } from "./settlement.ts";
 
 /** A storage with every part and method of every release. New methods go here, never on `Storage`. */
 export interface Backend<Client = unknown> extends Storage<Client> {
@@ -39,6 +41,13 @@ export interface Backend<Client = unknown> extends Storage<Client> {
      * storage would ignore the filter and cancel the deliveries of every key.
      */
     cancellableOfKey(key: string, filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]>;
+    /**
+     * Says whether each claim's attempt may start, in the same order. Changes nothing, and waits for no row lock. On
+     * SQLite it waits for the write lock, which a cancellation in progress holds.
+     */
+    claimStates(fences: readonly Fence[], within?: StorageTransaction): Promise<ClaimState[]>;
+    /** Deletes the requests to cancel deliveries that have since succeeded, been cancelled or been deleted. */
+    pruneCancellations(): Promise<void>;
     /**
      * Cancels dead and orphaned rows, and returns their number. Skips locked rows without waiting. Adds `note` to
      * `last_error` as a new line, and sets `passed_at`, which tells a dismissed row from other cancelled ones.
@@ -183,6 +192,8 @@ const FALLBACKS: Members<Backend> = {
       cancelStranded: answer(NO_ROWS),
       pruneStranded: answer(NO_ROWS),
     },
+    claimStates: (fences) => Promise.resolve(fences.map(() => ({ kind: "held" }))),
+    pruneCancellations: answer(undefined),
     failuresOfEvent: answer(new Map()),
     laggingSequences: answer([]),
     rowSecurity: answer([]),

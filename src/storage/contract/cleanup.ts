@@ -6,9 +6,15 @@ import type { Storage } from "./storage.ts";
 
 /**
  * One step of a cleanup: applying a retention rule, revisiting the erased events in a state, one of the two searches of
- * `StorageErasure` for deliveries without an event, or `StorageTargets.prune`.
+ * `StorageErasure` for deliveries without an event, `StorageTargets.prune`, or `pruneCancellations`.
  */
-export type CleanupStep = PruneArm | ErasureState | "pruneStranded" | "cancelStranded" | "pruneTargets";
+export type CleanupStep =
+  | PruneArm
+  | ErasureState
+  | "pruneStranded"
+  | "cancelStranded"
+  | "pruneTargets"
+  | "pruneCancellations";
 
 /** A search for the steps that may have work. */
 export interface CleanupSearch {

@@ -86,7 +86,7 @@ export interface RetryableRecord extends Pick<FailedRecord, "id" | "receiverKey"
   readonly changedAt: Instant;
 }
 
-/** Selects owed rows to cancel. Name at least a receiver, target, event or delivery. An empty list matches nothing. */
+/** Selects rows to cancel. Name at least a receiver, target, event or delivery. An empty list matches nothing. */
 export interface CancelFilter {
   /** Only these receivers. */
   readonly receiverKeys?: readonly string[] | undefined;
@@ -329,15 +329,16 @@ export interface StorageOperations {
    */
   retry?(rows: readonly Pick<RetryableRecord, "id" | "availableAt">[], now?: Instant): Promise<number>;
   /**
-   * Returns, in order, the ids that `cancel` would accept unless they are locked or claimed in the meantime. One read
+   * Returns, in order, the ids that `cancel` would accept unless they end in the meantime. One read
    * serves many `cancel` batches, which avoids rescanning the remaining rows for each.
    */
   cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]>;
   /**
-   * Cancels owed rows that are not claimed: pending, failed, released, or under a lapsed lease. Skips locked rows
-   * without waiting. Stores `reason` in `last_error`. A late outcome for a lapsed claim is reported as lost.
+   * Cancels owed, dead and orphaned rows, except those that `within` is delivering, and stores `reason` in `last_error`.
+   * A claimed or locked row keeps its claim and gets a request instead, which makes the call take about 250 ms. Never
+   * waits for a row lock. A late outcome for a lapsed claim is reported as lost.
    *
-   * @returns the ids of the rows that were cancelled
+   * @returns the ids of the rows that were cancelled or got a request
    */
   cancel(
     deliveryIds: readonly string[],

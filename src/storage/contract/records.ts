@@ -114,6 +114,8 @@ export interface ClaimedDelivery {
   readonly owedSince: Instant;
   /** The database's clock at the claim (or the test's). */
   readonly claimedNow: Instant;
+  /** Set if the delivery was cancelled under an earlier claim. It must then end as cancelled, without an attempt. */
+  readonly cancelReason?: string | null;
   /** The event that it is owed for. */
   readonly event: EventRecord;
 }

@@ -10,7 +10,8 @@ import type {
   StorageOperations,
 } from "../contract/operations.ts";
 import type { NewDelivery } from "../contract/records.ts";
-import { ownClaims } from "../sql/claimed.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { cancelInRounds, type HeldDelivery, withoutOwn } from "../sql/cancellation.ts";
 import { flag, instant, json, nullable, text } from "../sql/columns.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
@@ -23,11 +24,11 @@ import { mysqlMigrations } from "./migrations/migrator.ts";
 import { missingRights } from "./privileges.ts";
 import { deleteChosen } from "./statements/prune.ts";
 import { deliveriesOfEvents, listedDeliveries } from "./statements/fragments/lists.ts";
-import { cancel, dismiss, retry } from "./statements/operations.ts";
+import { cancelRound, deleteCancellations, heldDeliveries } from "./statements/cancellation.ts";
+import { dismiss, retry } from "./statements/operations.ts";
 import { addMissing, requeue } from "./statements/reopen.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
-import { renew } from "./settle.ts";
 import { clock, escapedSql } from "./escaped_sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
@@ -87,9 +88,14 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   ): Promise<string[]> {
     const what = "cancel deliveries";
     const caller = within && MysqlTransaction.of(within);
-    if (within !== undefined) await this.renewOwnClaims(within, now);
-    const session = this.#connections.sessionOf(what, within, "work");
-    const cancelledIds = await cancel(session, this.#tables, { deliveryIds, reason, now, caller });
+    const isCurrent = caller?.isCurrent ?? escapedSql`true`;
+    const cancelledIds = await this.#connections.sessionOf(what, within, "work").atomically((tx) =>
+      cancelInRounds(
+        withoutOwn(deliveryIds, caller?.acknowledges),
+        (ids, requestsSkipped) =>
+          cancelRound(tx, this.#tables, { deliveryIds: ids, reason, now, requestsSkipped, isCurrent }),
+      )
+    );
     await caller?.requireCurrent(what);
     return cancelledIds;
   }
@@ -167,9 +173,23 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     );
   }
 
-  protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
-    const { session, acknowledges } = MysqlTransaction.of(within);
-    await renew(session, this.#tables, ownClaims(acknowledges), now);
+  protected acknowledgedIn(within: StorageTransaction): readonly Fence[] {
+    return MysqlTransaction.of(within).acknowledges;
+  }
+
+  protected async heldDeliveries(ids: readonly string[], within?: StorageTransaction): Promise<HeldDelivery[]> {
+    return await heldDeliveries(
+      this.#connections.sessionOf("check for cancellations", within, "relay"),
+      this.#tables,
+      ids,
+    );
+  }
+
+  protected async deleteCancellations(deliveryIds: readonly string[], requestIds: readonly string[]): Promise<void> {
+    await deleteCancellations(this.#session("delete old requests to cancel"), this.#tables, {
+      deliveryIds,
+      requestIds,
+    });
   }
 
   #session(what: string): MysqlSession {

@@ -17,6 +17,7 @@ const NEEDED: MysqlGrants = [
   ["migrations_additive", ["select"]],
   ["events", ["select"]],
   ["deliveries", ["select", "update", "delete"]],
+  ["cancellations", ["select"]],
   ["receivers", ["select", "insert", "update", "delete"]],
   ["pauses", ["select"]],
   ["receiver_successes", ["select", "insert", "update"]],
@@ -25,6 +26,7 @@ const NEEDED: MysqlGrants = [
 const NEEDED_TO_PRUNE: MysqlGrants = [
   ["declarations", ["select"]],
   ["events", ["update", "delete"]],
+  ["cancellations", ["delete"]],
   ["dedupe_keys", ["select", "delete"]],
   ["receiver_limits", ["select", "delete"]],
   ["pauses", ["delete"]],
@@ -79,6 +81,7 @@ export async function isDenied(session: MysqlSession, table: string, right: Mysq
 
 /** A column to assign when testing the update privilege. */
 function anyColumnOf(table: string): string {
+  if (table === "cancellations") return "delivery_id";
   return table === "events" ? "id" : "receiver_key";
 }
 

@@ -70,7 +70,7 @@ export async function settleIn(
   if (ids.length === 0) return settlements.map(() => "gone");
   const allSucceeded = settlements.every(({ settlement }) => settlement.kind === "succeeded");
   const locked = await readDeliveries<StoredClaim>(tx, tables, ids, {
-    columns: allSucceeded ? CLAIM_COLUMNS : deliveryColumns(now),
+    columns: allSucceeded ? CLAIM_COLUMNS : deliveryColumns(tables, now),
     lock: ifLocked === "wait" ? "for update" : "for update skip locked",
   });
   // A read without a lock tells the rows that were skipped from those that no longer exist.

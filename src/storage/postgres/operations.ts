@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import type { Instant } from "../../util/instant.ts";
 import type {
   DatabaseFault,
@@ -11,6 +12,7 @@ import type {
   Workload,
 } from "../contract/operations.ts";
 import type { NewDelivery } from "../contract/records.ts";
+import type { Fence } from "../contract/settlement.ts";
 import { validIds } from "../contract/keys.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
@@ -35,6 +37,7 @@ import type { FailureRecord } from "../contract/failures.ts";
 import type { TableLock } from "../contract/waits.ts";
 import { tableLocks } from "./table_locks.ts";
 import { tablesCreatedBy } from "../sql/migrations.ts";
+import { cancelInRounds, type HeldDelivery, withoutOwn } from "../sql/cancellation.ts";
 
 /** Administrative queries and commands on Postgres. */
 export class PostgresOperations extends SqlOperations implements StorageOperations {
@@ -108,16 +111,18 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
-    const request = { deliveryIds: validIds(deliveryIds), now, reason };
-    const cancel = (run: Run, mark: string | null) => query(run, this.#statements.cancelOwed, { ...request, mark });
-    if (within !== undefined) await this.renewOwnClaims(within, now);
-    const cancelled = within === undefined
+    const tx = within && asPostgres(within);
+    const cancel = (run: Run, mark: string | null): Promise<string[]> =>
+      cancelInRounds(withoutOwn(validIds(deliveryIds), tx?.acknowledges), async (ids, requestsSkipped) => {
+        const request = { deliveryIds: ids, now, reason, requestId: randomUUID(), requestsSkipped, mark };
+        return (await query(run, this.#statements.cancel, request)).map(({ id, action }) => {
+          if (id !== null) return { id, action };
+          throw new TypeError("Cannot cancel deliveries: the transaction has ended; await the call before it commits");
+        });
+      });
+    return tx === undefined
       ? await this.#write("cancel deliveries", (run) => cancel(run, null))
-      : await cancel(runOn(asPostgres(within).joined, false), asPostgres(within).mark(this.#connections.prepare));
-    if (cancelled.some(({ id }) => id === null)) {
-      throw new TypeError("Cannot cancel deliveries: the transaction has ended; await the call before it commits");
-    }
-    return cancelled.map(({ id }) => id!);
+      : await cancel(runOn(tx.joined, false), tx.mark(this.#connections.prepare));
   }
 
   async dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number> {
@@ -192,8 +197,23 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     });
   }
 
-  protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
-    await renewOwnClaims(asPostgres(within), this.#statements, now);
+  protected acknowledgedIn(within: StorageTransaction): readonly Fence[] {
+    return asPostgres(within).acknowledges;
+  }
+
+  protected async heldDeliveries(deliveryIds: readonly string[], within?: StorageTransaction): Promise<HeldDelivery[]> {
+    const run = this.#runner.relay("check for cancellations", within);
+    const held = await query(run, this.#statements.heldDeliveries, { deliveryIds });
+    // A transaction that has claimed rows holds their locks itself.
+    return within === undefined ? held : held.map((row) => ({ ...row, isLocked: false }));
+  }
+
+  protected async deleteCancellations(deliveryIds: readonly string[], requestIds: readonly string[]): Promise<void> {
+    const { deleteCancellations } = this.#statements;
+    await this.#write(
+      "delete old requests to cancel",
+      (run) => query(run, deleteCancellations, { deliveryIds, requestIds }),
+    );
   }
 
   #onWorkPool(what: string): Run {
@@ -208,7 +228,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
 
 /**
  * Renews the leases of the deliveries that a transaction is running. Its row locks keep others away, but its own
- * statements would take a delivery with an expired lease for idle, and could cancel it.
+ * statements would take a delivery with an expired lease for idle, and could claim it.
  */
 export async function renewOwnClaims(
   tx: PostgresTransaction<unknown>,

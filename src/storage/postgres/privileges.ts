@@ -15,13 +15,16 @@ const NEEDED: Grants = [
   ["migrations_additive", ["select"]],
   ["events", ["select"]],
   ["deliveries", ["select", "update", "delete"]],
+  ["cancellations", ["select"]],
   ["history", ["select", "insert", "delete"]],
   ["receivers", ["select", "insert", "update", "delete"]],
   ["pauses", ["select"]],
   ["receiver_successes", ["select", "insert", "update"]],
 ];
 
-const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]], ["declarations", ["select"]]];
+const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]], ["declarations", ["select"]], ["cancellations", [
+  "delete",
+]]];
 
 const NEEDED_FOR_ORDERING: Grants = [["ordered_turns", ["select", "insert", "update"]]];
 

@@ -20,6 +20,7 @@ export class ClaimedRow implements ClaimedDelivery {
   readonly dueAt: Instant | null;
   readonly owedSince: Instant;
   readonly claimedNow: Instant;
+  readonly cancelReason: string | null;
   readonly event: EventRecord;
 
   constructor(row: ClaimedDelivery) {
@@ -33,6 +34,7 @@ export class ClaimedRow implements ClaimedDelivery {
     this.dueAt = row.dueAt;
     this.owedSince = row.owedSince;
     this.claimedNow = row.claimedNow;
+    this.cancelReason = row.cancelReason ?? null;
     this.event = row.event;
   }
 }
@@ -103,7 +105,7 @@ const OWN_LEASE_MS = 60_000;
  *
  * That transaction locks the rows that it is delivering, so the relay cannot renew their leases, and they may lapse.
  * The locks keep other sessions away, but not the transaction's own statements. Without these renewals, a slow receiver
- * that cancels or delivers pending rows would select its own row on every attempt. Other sessions never see the
+ * that delivers pending rows would select its own row on every attempt. Other sessions never see the
  * renewals, because the acknowledgement overwrites them.
  */
 export function ownClaims(acknowledged: readonly Fence[]): Renewal[] {

@@ -21,9 +21,15 @@ const MANY_ROWS = 10_000;
 /** Reading this many events costs less than counting the owed deliveries to compare. */
 const FEW_EVENTS = 100;
 
+/** A row source of `delivery`. */
+export interface KeyCandidates {
+  readonly source: Sql;
+  /** Whether it also has the key's deliveries that have ended. */
+  readonly includesEnded: boolean;
+}
+
 /**
- * Returns a row source of `delivery` that includes all of a key's owed deliveries to these receivers, and may include
- * others. With the index, it starts from the smaller side, so that it does not read a key's long history to
+ * Returns candidates that include all of a key's owed deliveries to these receivers, and may include others. With the index, it starts from the smaller side, so that it does not read a key's long history to
  * find a few owed deliveries.
  */
 export async function candidatesOfKey(
@@ -31,7 +37,7 @@ export async function candidatesOfKey(
   db: Dialect,
   key: string,
   receiverKeys: List | undefined,
-): Promise<Sql> {
+): Promise<KeyCandidates> {
   const isOfReceivers = when(receiverKeys, (keys) => db.isOneOf("delivery.receiver_key", keys));
   const selectOwed = db.perReceiver("owed", (source) => sql`select delivery.* from ${source} and ${isOfReceivers}`);
   const owed = sql`(${selectOwed}) delivery where true`;
@@ -51,7 +57,9 @@ export async function candidatesOfKey(
       end`),
     },
   });
-  if (choice!.search === "by key") return db.search({ by: "key", key }, raw("true")).source;
+  if (choice!.search === "by key") {
+    return { source: db.search({ by: "key", key }, raw("true")).source, includesEnded: true };
+  }
   if (choice!.search === "owed, needs the index") {
     warnOnce(db, "key index", null, () => {
       log.warn("cancelling by key reads over {count} owed deliveries; to make it fast, run: {statement}", {
@@ -60,7 +68,7 @@ export async function candidatesOfKey(
       });
     });
   }
-  return owed;
+  return { source: owed, includesEnded: false };
 }
 
 function countUpTo(limit: number, source: Sql): Sql {

@@ -43,7 +43,12 @@ import { copyMethods } from "./own_methods.ts";
 import { type Choice, choose, pruneSettingsOf } from "./prune.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
-import { raw, type Sql, sql, when } from "./template.ts";
+import { joined, raw, type Sql, sql, when } from "./template.ts";
+import type { ClaimState } from "../contract/cancellation.ts";
+import type { Fence } from "../contract/settlement.ts";
+import { CANCELLABLE_STATUSES, cancelReasonOf, claimStatesOf, type HeldDelivery } from "./cancellation.ts";
+
+const REQUESTS_PER_DELETE = 500;
 
 /** The start of the year 1, which every backend can store. */
 const EARLIEST: Instant = -62_135_596_800_000_000n;
@@ -74,8 +79,14 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   /** Deletes those of the chosen events (at least one) that are still prunable, in one transaction. */
   protected abstract deleteChosen(request: PruneRequest, choice: Choice, now?: Instant): Promise<Prunable>;
 
-  /** Keeps the rows that `within` is delivering from looking free to its own statements; see `ownClaims`. */
-  protected abstract renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void>;
+  /** The claims whose receivers run in this transaction. */
+  protected abstract acknowledgedIn(within: StorageTransaction): readonly Fence[];
+
+  /** Reads those of the deliveries that a claim holds, in a way that notices a cancellation in progress. */
+  protected abstract heldDeliveries(ids: readonly string[], within?: StorageTransaction): Promise<HeldDelivery[]>;
+
+  /** Deletes the requests that are in both lists. */
+  protected abstract deleteCancellations(deliveryIds: readonly string[], requestIds: readonly string[]): Promise<void>;
 
   /** Lists the columns of all tables in the database, except the system's. */
   protected abstract storedColumns(): Promise<StoredColumn[]>;
@@ -144,12 +155,7 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
   }
 
   async cancellable(filter: CancelFilter, now?: Instant, within?: StorageTransaction): Promise<string[]> {
-    return await this.#cancellableAmong(
-      matchingDeliveries(this.#db, filter, this.#db.unsuccessful),
-      filter,
-      now,
-      within,
-    );
+    return await this.#cancellable(filter, undefined, now, within);
   }
 
   async cancellableOfKey(
@@ -158,37 +164,71 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
-    const db = this.#db;
-    const reader = new Reader(this.#runner, "find deliveries to cancel", "work", within);
-    const listsIds = filter.eventIds !== undefined || filter.deliveryIds !== undefined;
-    const candidates = listsIds ? undefined : await candidatesOfKey(reader, db, key, filter.receiverKeys);
-    const matching = matchingDeliveries(db, { ...filter, eventKey: key }, db.unsuccessful, candidates);
-    return await this.#cancellableAmong(matching, filter, now, within);
+    return await this.#cancellable(filter, key, now, within);
   }
 
-  /** Reads a page of the ids of the `matching` deliveries that are owed and have no live lease. */
-  async #cancellableAmong(
-    matching: Sql,
+  /** Reads a page of the ids of the matching deliveries that are owed, dead or orphaned, and not being cancelled. */
+  async #cancellable(
     filter: CancelFilter,
+    key: string | undefined,
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
     const db = this.#db;
-    if (within !== undefined) await this.renewOwnClaims(within, now);
-    const deliveries = await new Reader(this.#runner, "find deliveries to cancel", "work", within).rows({
-      sql: (columns) =>
-        sql`
-          select ${columns}
-          from ${matching}
-            and ${isOwedWithoutIndex("delivery")}
-            and ${hasNoLiveLease(db, "delivery", now)}
-            and ${when(filter.after, (id) => sql`delivery.id > ${db.rowId(idCursor(id))}`)}
-            and ${when(filter.owedAt, (at) => sql`delivery.owed_since <= ${at}`)}
-          order by delivery.id
-          limit ${filter.limit}`,
-      columns: { id: text("delivery.id") },
+    const reader = new Reader(this.#runner, "find deliveries to cancel", "work", within);
+    const listsIds = filter.eventIds !== undefined || filter.deliveryIds !== undefined;
+    const ofKey = key === undefined || listsIds
+      ? undefined
+      : await candidatesOfKey(reader, db, key, filter.receiverKeys);
+    const cancelReason = raw(cancelReasonOf(db.table("cancellations").constantText(), "delivery.id"));
+    const ownIds = within === undefined ? [] : this.acknowledgedIn(within).map(({ id }) => db.rowId(id));
+    const isOwn = ownIds.length === 0 ? raw("false") : sql`delivery.id in (${joined(ownIds, ", ")})`;
+    const selectAmong = (source: Sql): Sql =>
+      sql`
+        select delivery.id
+        from ${matchingDeliveries(db, { ...filter, eventKey: key }, db.unsuccessful, source)}
+          and delivery.status in ${raw(CANCELLABLE_STATUSES)}
+          and (${hasNoLiveLease(db, "delivery", now)} or ${cancelReason} is null)
+          and not (${isOwn})
+          and ${when(filter.after, (id) => sql`delivery.id > ${db.rowId(idCursor(id))}`)}
+          and ${when(filter.owedAt, (at) => sql`delivery.owed_since <= ${at}`)}`;
+    const first = selectAmong(ofKey?.source ?? db.owed);
+    const matching = listsIds || ofKey?.includesEnded
+      ? first
+      : sql`${first} union all ${db.perReceiver("deadOrOrphaned", selectAmong)}`;
+    const deliveries = await reader.rows({
+      sql: (columns) => sql`select ${columns} from (${matching}) matching order by matching.id limit ${filter.limit}`,
+      columns: { id: text("matching.id") },
     });
     return deliveries.map(({ id }) => id);
+  }
+
+  async claimStates(fences: readonly Fence[], within?: StorageTransaction): Promise<ClaimState[]> {
+    return claimStatesOf(fences, await this.heldDeliveries(fences.map(({ id }) => id), within));
+  }
+
+  /** A dead or orphaned delivery keeps its request, which stops it if it is requeued. */
+  async pruneCancellations(): Promise<void> {
+    const db = this.#db;
+    const reader = new Reader(this.#runner, "find old requests to cancel");
+    for (let hasMore = true; hasMore;) {
+      const requests = await reader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.table("cancellations")} request
+            where coalesce(
+              (select delivery.status from ${
+            db.table("deliveries")
+          } delivery where delivery.id = request.delivery_id), ''
+            ) not in ${raw(CANCELLABLE_STATUSES)}
+            limit ${REQUESTS_PER_DELETE}`,
+        columns: { deliveryId: text("request.delivery_id"), requestId: text("request.request_id") },
+      });
+      if (requests.length === 0) return;
+      await this.deleteCancellations(requests.map((row) => row.deliveryId), requests.map((row) => row.requestId));
+      hasMore = requests.length === REQUESTS_PER_DELETE;
+    }
   }
 
   async countReopen(events: readonly Reopening[]): Promise<Reopened> {

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import type { Instant } from "../../util/instant.ts";
 import type {
   Inspection,
@@ -9,17 +10,20 @@ import type {
   StorageOperations,
 } from "../contract/operations.ts";
 import type { NewDelivery } from "../contract/records.ts";
+import type { Fence } from "../contract/settlement.ts";
 import { idCursor } from "../contract/keys.ts";
 import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { Storage, StorageTransaction } from "../contract/storage.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row } from "./drivers/client.ts";
 import type { SqliteRunner } from "./runner.ts";
+import { SqliteTransaction } from "./transaction.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import type { FailureRecord } from "../contract/failures.ts";
+import { cancelInRounds, type HeldDelivery, withoutOwn } from "../sql/cancellation.ts";
 
 /** Keeps the histories of a large fan-out within a server's response limit. */
 const HISTORIES_PER_PAGE = 20;
@@ -28,11 +32,13 @@ const HISTORIES_PER_PAGE = 20;
 export class SqliteOperations extends SqlOperations implements StorageOperations {
   readonly #runner: SqliteRunner;
   readonly #database: Database<unknown>;
+  readonly #transaction: Storage["transaction"];
 
-  constructor(runner: SqliteRunner, database: Database<unknown>) {
+  constructor(runner: SqliteRunner, database: Database<unknown>, transaction: Storage["transaction"]) {
     super(runner);
     this.#runner = runner;
     this.#database = database;
+    this.#transaction = transaction;
   }
 
   async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
@@ -75,13 +81,34 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     now?: Instant,
     within?: StorageTransaction,
   ): Promise<string[]> {
-    const { cancelOwed } = this.#database.sql;
-    const statement = cancelOwed.bind({ deliveryIds, now, reason });
-    if (within !== undefined) await this.renewOwnClaims(within, now);
-    const [rows] = within === undefined
-      ? await this.#database.write([statement])
-      : await this.#runner.inside(within, (tx) => tx.run([statement]));
-    return cancelOwed.decode(rows!).map(({ id }) => id);
+    if (within !== undefined) return await this.#cancelIn(within, deliveryIds, reason, now);
+    // One batch is cheaper than a transaction, and only a claimed delivery needs more.
+    const { cancelIdle, heldDeliveries } = this.#database.sql;
+    const [cancelled, held] = await this.#database.write([
+      cancelIdle.bind({ deliveryIds, now, reason }),
+      heldDeliveries.bind({ deliveryIds }),
+    ]);
+    const heldIds = heldDeliveries.decode(held!).filter((row) => row.cancelReason === null).map(({ id }) => id);
+    const requestedIds = heldIds.length === 0
+      ? []
+      : await this.#transaction((tx) => this.#cancelIn(tx, heldIds, reason, now));
+    return [...cancelIdle.decode(cancelled!).map(({ id }) => id), ...requestedIds];
+  }
+
+  /** The transaction has the write lock, so no row is skipped. */
+  #cancelIn(within: StorageTransaction, ids: readonly string[], reason: string, now?: Instant): Promise<string[]> {
+    const { cancelIdle, requestCancellation } = this.#database.sql;
+    return this.#runner.inside(within, (tx) =>
+      cancelInRounds(withoutOwn(ids, tx.acknowledges), async (deliveryIds) => {
+        const [cancelled, requested] = await tx.run([
+          cancelIdle.bind({ deliveryIds, now, reason }),
+          requestCancellation.bind({ deliveryIds, requestId: randomUUID(), reason }),
+        ]);
+        return [
+          ...cancelIdle.decode(cancelled!).map(({ id }) => ({ id, action: "cancelled" as const })),
+          ...requestCancellation.decode(requested!).map(({ id }) => ({ id, action: "requested" as const })),
+        ];
+      }));
   }
 
   async dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number> {
@@ -189,8 +216,22 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     return { events: countIn(eventCount!), deliveries: countIn(deliveryCount!) };
   }
 
-  protected async renewOwnClaims(within: StorageTransaction, now?: Instant): Promise<void> {
-    await this.#runner.inside(within, (tx) => this.#database.renewOwnClaims(tx, now ?? null));
+  protected acknowledgedIn(within: StorageTransaction): readonly Fence[] {
+    return SqliteTransaction.of(within).acknowledges;
+  }
+
+  /** A reader cannot see that another connection is writing, so this takes the write lock. */
+  protected async heldDeliveries(deliveryIds: readonly string[], within?: StorageTransaction): Promise<HeldDelivery[]> {
+    const { heldDeliveries, lock } = this.#database.sql;
+    const read = heldDeliveries.bind({ deliveryIds });
+    const results = within === undefined
+      ? await this.#database.write([{ sql: lock, args: [] }, read])
+      : await this.#runner.inside(within, (tx) => tx.run([read]));
+    return heldDeliveries.decode(results.at(-1)!);
+  }
+
+  protected async deleteCancellations(deliveryIds: readonly string[], requestIds: readonly string[]): Promise<void> {
+    await this.#database.write([this.#database.sql.deleteCancellations.bind({ deliveryIds, requestIds })]);
   }
 
   // A server caps its replies at 10 MB by default, and an error has up to 2000 characters.

@@ -58,7 +58,7 @@ export class SqliteStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.migrations = database.migrations;
     this.#database = database;
     this.#ownsClient = ownsClient;
-    this.operations = new SqliteOperations(runner, database as Database<unknown>);
+    this.operations = new SqliteOperations(runner, database as Database<unknown>, (work) => this.transaction(work));
     this.inbox = new SqliteInbox(runner, database as Database<unknown>);
     this.capabilities = {
       singleWriter: true,

@@ -72,7 +72,7 @@ for (const { version, url } of postgresUrls()) {
       });
       const [{ Plan }] = rows[0]!["QUERY PLAN"] as [{ Plan: Node }];
       const others = ["ModifyTable", "LockRows", "Bitmap Heap Scan"];
-      const scans = nodesOf(Plan).filter((node) =>
+      const scans = nodesOf(Plan).filter((node) => node["Relation Name"] !== "cancellations").filter((node) =>
         node["Node Type"] === "Bitmap Index Scan" ||
         (node["Relation Name"] !== undefined && !others.includes(node["Node Type"]))
       );
@@ -147,8 +147,8 @@ for (const { version, url } of postgresUrls()) {
         for (const [statement, by] of expected) {
           const { indexes, count } = await read(statement);
           assert.deepEqual(indexes, by, statement.text);
-          // A bitmap is read twice.
-          assert.ok(count <= 1000, `read ${count} rows for 500: ${statement.text}`);
+          // A bitmap is read twice, and a cancel also reads its rows to find the locked ones.
+          assert.ok(count <= 1500, `read ${count} rows for 500: ${statement.text}`);
         }
       });
     }

@@ -10,7 +10,7 @@ const places = { libSQL: () => Promise.resolve(temporaryFile()), Postgres: fresh
 
 for (const [name, open] of Object.entries(places)) {
   describe(`owed dismiss on ${name}`, () => {
-    it("dismisses an error group that cancel skips, and replay restores only that group", async () => {
+    it("dismisses an error group, and replay restores only that group", async () => {
       await using place = await open();
       const { storage } = await openStorage(place.url);
       await storage.migrate();
@@ -25,12 +25,8 @@ for (const [name, open] of Object.entries(places)) {
       const reason = ["--reason", "not needed"];
       const group = ["--fingerprint", fingerprint];
 
-      const skipped = await host.relay(["cancel", "--delivery-id", example.deliveryId, ...reason, "--yes"]);
-      assert.match(
-        skipped.stderr,
-        /to cancel dead or orphaned deliveries, use "owed dismiss .*--delivery-id - --reason 'not needed' --yes"/,
-      );
-      assert.deepEqual(await result("cancel", "--key", "b", ...reason, "--yes"), { cancelled: 1, dryRun: false });
+      const { id: lastId } = (await storage.findDeliveries({ receiverKey: "walk" })).at(-1)!;
+      assert.equal((await result("cancel", "--delivery-id", lastId, ...reason, "--yes")).cancelled, 1);
       assert.deepEqual(await result("dismiss", ...group, ...reason, "--dry-run"), { dismissed: 2, dryRun: true });
       for (
         const [args, message] of [

@@ -46,11 +46,10 @@ for (const [name, open] of Object.entries(places)) {
         .join(" ");
       const always = { notFound: 1, running: 1, succeeded: 1 };
       assert.deepEqual((await json(given, `requeue ${ids} --limit 0`)).skipped, { ...always, pending: 1, excluded: 1 });
-      assert.deepEqual((await json(given, "cancel --receiver note --reason x --yes")).skipped, { running: 1 });
       assert.deepEqual(await json(given, `cancel ${ids} --reason x --yes`), {
-        cancelled: 1,
+        cancelled: 3,
         dryRun: false,
-        skipped: { ...always, dead: 1 },
+        skipped: { notFound: 1, succeeded: 1 },
       });
     });
   });

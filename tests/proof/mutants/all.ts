@@ -1,4 +1,5 @@
 import { brokerClusterMutants } from "./broker_clusters.ts";
+import { cancellationMutants } from "./cancellation.ts";
 import { catalogueMutants } from "./catalogue.ts";
 import { circuitBreakerMutants } from "./circuit_breaker.ts";
 import { connectionMutants } from "./connections.ts";
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...mysqlOperationMutants,
   ...mysqlTransactionMutants,
   ...ruleMutants,
+  ...cancellationMutants,
   ...catalogueMutants,
   ...circuitBreakerMutants,
   ...connectionMutants,

@@ -1,7 +1,6 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const RACES = "tests/mysql/proof/races.slow.test.ts";
-const FENCES = "tests/mysql/proof/fences.slow.test.ts";
 const SUITE = "tests/mysql/storage/conformance.test.ts";
 const OUTBOX = "tests/mysql/outbox.test.ts";
 const ERASURE = "tests/mysql/storage/erasure_locks.test.ts";
@@ -18,35 +17,6 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "true",
       "rescheduled after it was read",
       OUTBOX,
-    ],
-    [
-      "MySQL: a cancel rechecks its rows under the lock",
-      "where: isCancellable,",
-      "",
-      "a claim and a cancel",
-    ],
-    [
-      "MySQL: a cancel invalidates the last claim",
-      " delivery.claimed_by = null,",
-      "",
-      "invalidates a lapsed claim",
-      SUITE,
-    ],
-    [
-      "MySQL: a cancel depends on the joined transaction",
-      "caller?.isCurrent ?? ",
-      "",
-      "a lost transaction cancels nothing",
-      FENCES,
-    ],
-  ]),
-  ...mutantsOf("src/storage/mysql/operations.ts", RACES, [
-    [
-      "MySQL: a cancel leaves out the rows that its transaction acknowledges",
-      "ownClaims(acknowledges)",
-      "[]",
-      "cannot cancel or claim the lapsed row",
-      SUITE,
     ],
   ]),
   ...mutantsOf("src/storage/mysql/statements/blocked_keys.ts", RACES, [

@@ -377,26 +377,6 @@ export const postgresMutants: readonly Mutant[] = [
       EVENT_LOCKS,
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
-    [
-      "Postgres: cancel skips running deliveries",
-      'and ${hasNoLiveLease("delivery", now)}',
-      "",
-      cases("cancel"),
-    ],
-    [
-      "Postgres: cancel skips locked rows",
-      "order by delivery.id\n          for no key update skip locked",
-      "order by delivery.id for no key update",
-      cases("cancel races"),
-    ],
-    [
-      "Postgres: cancel invalidates the last claim",
-      "    claimed_by = null, leased_until = null\n",
-      "    leased_until = null\n",
-      cases("cancel"),
-    ],
-  ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
     [
       "Postgres: a dry run counts no unsuccessful deliveries",

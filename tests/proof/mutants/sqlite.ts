@@ -246,20 +246,6 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("requeue"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
-    [
-      "SQLite: cancel skips running deliveries",
-      'and ${hasNoLiveLease("delivery", now)}',
-      "",
-      cases("cancel"),
-    ],
-    [
-      "SQLite: cancel invalidates the last claim",
-      "      claimed_by = null, leased_until = null\n",
-      "      leased_until = null\n",
-      cases("cancel"),
-    ],
-  ]),
   ...mutantsOf("src/storage/sqlite/migrations/001_tables.ts", SUITE, [
     [
       "SQLite: dedupe keys are unique",

@@ -22,6 +22,10 @@ const settles = (given: Given, { fence }: ClaimedDelivery): Contender => ({
   run: async (by) => (await by.settle([{ fence, settlement: succeeded }], given.now))[0] === "applied",
 });
 
+const cancels = (given: Given, id: string): Contender => ({
+  run: async (by) => (await by.operations.cancel([id], "no", given.now)).length > 0,
+});
+
 const acknowledges = ({ fence }: ClaimedDelivery): Contender => ({
   waits: true,
   async run(by) {
@@ -68,8 +72,27 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a claim and a cancel": async (given) => {
     await given.fire();
     const { id } = await given.row();
-    const cancels: Contender = { run: async (by) => (await by.operations.cancel([id], "no", given.now)).length > 0 };
-    return { contenders: [claims(given), cancels] };
+    return {
+      contenders: [claims(given), cancels(given, id)],
+      async check([isClaimed, isCancelled]) {
+        assert.ok(isCancelled);
+        const row = await given.row();
+        assert.equal(row.status, isClaimed ? "claimed" : "cancelled");
+        // The claim that follows a lapse must be told of the cancellation.
+        const again = await given.claim({ now: given.later(100 * LATER_MS) });
+        assert.deepEqual(again.map(({ cancelReason }) => cancelReason), isClaimed ? ["no"] : []);
+      },
+    };
+  },
+
+  "a success and a cancel": async (given) => {
+    const held = await given.held();
+    return {
+      contenders: [settles(given, held), cancels(given, held.fence.id)],
+      async check([hasSucceeded]) {
+        assert.equal((await given.row()).status, hasSucceeded ? "succeeded" : "claimed");
+      },
+    };
   },
 
   "a claim and a late settlement": async (given) => ({
@@ -187,9 +210,9 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a claim and the cancel of a row without an event": async (given) => {
     await fireKeys(given, "a");
     await given.database.query(`delete from ${given.database.table("events")}`);
-    const cancels: Contender = {
+    const cancelsStranded: Contender = {
       run: async (by) => (await by.operations.erasure!.cancelStranded(null, given.now)).deliveries > 0,
     };
-    return { contenders: [claims(given), cancels] };
+    return { contenders: [claims(given), cancelsStranded] };
   },
 };

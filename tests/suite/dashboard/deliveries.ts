@@ -211,13 +211,13 @@ export function deliveryPageTests(backend: Backend): void {
       assert.match(await shop.read("targets&condition=failing"), /2 targets/);
       assert.match(await shop.read("targets&receiver=hooks&target=up"), /Pause No targets found/);
       const run = async (query: string) => await (await openForm(shop.outbox, `${query}&receiver=hooks`))();
-      await run("cancel");
+      for (const target of ["down-1", "down-2", "gone-2"]) await run(`cancel&target=${target}`);
       await run("restore&target=down-2");
       await run("requeue&target=gone-1");
       assert.deepEqual(await statuses(shop.outbox), {
         up: "succeeded",
         "gone-1": "pending",
-        "gone-2": "dead",
+        "gone-2": "cancelled",
         "down-1": "cancelled",
         "down-2": "pending",
       });

@@ -73,7 +73,7 @@ async function views(outbox: Outbox, eventId: string): Promise<Record<string, un
     list: split((await listDeliveries(outbox)).deliveries),
     filters: [await listed("claimed"), await listed("pending")],
     backlog: withRest((await storage.backlog!.claimed(["report"], clock.now())).get("report")),
-    skipped: withRest((await ineligibleDeliveries(outbox, "cancel", { eventIds: [eventId] })).running),
+    skipped: withRest((await ineligibleDeliveries(outbox, "retry", { eventIds: [eventId] })).running),
     target: withRest((await pause(outbox, { receiver: "report", target: "a" }, { dryRun: true })).claimed),
     summary: withRest((await summarizeReceivers(coreOf(outbox, "observe"), Number(clock.now()! / 1000n)))[0]!.running),
     queue: withRest(Number(/Next in line .* Claimed/.test(page))),

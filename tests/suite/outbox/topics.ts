@@ -4,6 +4,7 @@ import { afterCommitCases } from "./firing/after_commit.ts";
 import { asyncContextCases } from "./delivery/async_context.ts";
 import { batchCases } from "./delivery/batches.ts";
 import { cancelCases } from "./operations/cancel.ts";
+import { cancelClaimedCases } from "./operations/cancel_claimed.ts";
 import { cancelByKeyCases } from "./operations/cancel_by_key.ts";
 import { dismissCases } from "./operations/dismiss.ts";
 import { stallCases } from "./relay/stalls.ts";
@@ -172,6 +173,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   requeue: requeueCases,
   cancel: cancelCases,
   "cancel by key": cancelByKeyCases,
+  "cancel claimed": cancelClaimedCases,
   dismiss: dismissCases,
   "aborted operations": abortedCases,
   "aborted queries": abortedReadCases,

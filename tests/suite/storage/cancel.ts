@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import type { CancelFilter } from "../../../src/storage/contract/operations.ts";
 import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
 import type { Cases, Given } from "./given.ts";
@@ -54,24 +55,63 @@ export const cancelCases: Cases = {
     ]),
   ),
 
-  "skips a row with a live lease, whose outcome is still recorded": async (given) => {
+  "a row with a live lease keeps its claim, and its success is recorded": async (given) => {
     const held = await given.held({ leaseMs: 60_000 });
+    const { id } = held.fence;
     const before = await given.row();
-    assert.deepEqual(await cancellable(given, { deliveryIds: [held.fence.id] }), []);
-    assert.deepEqual(await cancel(given, [held.fence.id], given.later(59_999)), []);
+    assert.deepEqual(await cancellable(given, { deliveryIds: [id] }), ["stock.reserve"]);
+    assert.deepEqual(await cancel(given, [id], given.later(59_999)), [id]);
     assert.deepEqual(await given.row(), before);
+    assert.deepEqual(await cancellable(given, { deliveryIds: [id] }), []);
+    assert.deepEqual(await cancel(given, [id]), []);
     await given.settled(held, succeeded);
+    assert.equal((await given.row()).status, "succeeded");
   },
 
-  "skips settled rows": async (given) => {
-    for (const settlement of [succeeded, dead(), orphaned]) {
+  "any other outcome of a cancelled claim ends the row as cancelled": async (given) => {
+    const settlements = [dead(), retryIn(1_000), released, orphaned];
+    await given.fireMany(settlements.length);
+    const claimed = await given.claim();
+    await cancel(given, claimed.map(({ fence }) => fence.id));
+    for (const [index, settlement] of settlements.entries()) await given.settled(claimed[index]!, settlement);
+    assert.deepEqual(
+      (await given.rows()).map((
+        { status, attempts, completedAt, lastError },
+      ) => [status, attempts, completedAt, lastError]),
+      [1, 1, 0, 0].map((attempts) => ["cancelled", attempts, given.now, "no longer wanted"]),
+    );
+  },
+
+  "a check of claims, a takeover and a later claim report the request": async (given) => {
+    await given.fireMany(2);
+    const [first, second] = (await given.claim({ leaseMs: 1_000 })).map(({ fence }) => fence);
+    const { operations } = completeStorage(given.storage);
+    await cancel(given, [first!.id]);
+    assert.deepEqual(await operations.claimStates([first!, second!, { ...second!, claimedBy: "another" }]), [
+      { kind: "cancelled", reason: "no longer wanted" },
+      { kind: "held" },
+      { kind: "lost" },
+    ]);
+    const taken = await given.storage.take({ fence: first!, worker: "w", leaseMs: 1_000, now: given.now });
+    assert.equal(taken!.cancelReason, "no longer wanted");
+    const again = await given.claim({ now: given.later(2_000) });
+    assert.deepEqual(again.map(({ cancelReason }) => cancelReason), ["no longer wanted", null]);
+  },
+
+  "cancels dead and orphaned rows, and skips other settled ones": async (given) => {
+    for (const settlement of [succeeded, dead("Error: 503"), orphaned]) {
       await given.settled(await given.held(), settlement);
     }
     await given.fire();
     await cancel(given, [await idOfLast(given)]);
     const before = await given.rows();
-    assert.deepEqual(await cancel(given, before.map(({ id }) => id), given.later(5)), []);
-    assert.deepEqual(await given.rows(), before);
+    const ids = before.map(({ id }) => id);
+    assert.equal((await cancellable(given, { receiverKeys: ["stock.reserve"] })).length, 2);
+    assert.deepEqual((await cancel(given, ids, given.later(5))).sort(), ids.slice(1, 3).sort());
+    const after = await given.rows();
+    assert.deepEqual([after[0], after[3]], [before[0], before[3]]);
+    assert.deepEqual(after.map(({ status }) => status), ["succeeded", "cancelled", "cancelled", "cancelled"]);
+    assert.equal(after[1]!.lastError, "Error: 503\nno longer wanted");
     assert.deepEqual(await cancellable(given, { receiverKeys: ["stock.reserve"] }), []);
   },
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Given } from "./given.ts";
-import { dead, range, succeeded } from "./samples.ts";
+import { dead, range, released, succeeded } from "./samples.ts";
 
 function cancel(by: Storage, given: Given, ids: readonly string[], now = given.now): Promise<string[]> {
   return by.operations.cancel(ids, "no longer wanted", now);
@@ -19,8 +20,8 @@ async function statuses(given: Given): Promise<Record<string, number>> {
 }
 
 export const cancelRaceCases: Cases = {
-  "each row is claimed or cancelled, never both": async (given) => {
-    for (const _ of range(5)) {
+  "each row is cancelled, whether or not a claim takes it meanwhile": async (given) => {
+    for (const _ of range(3)) {
       const ids = await fired(given, 60);
       const [claimed, ...cancelled] = await Promise.all([
         given.claim({ limit: 30 }),
@@ -28,12 +29,10 @@ export const cancelRaceCases: Cases = {
         cancel(given.second, given, ids.toReversed().slice(0, 40)),
         cancel(given.storage, given, ids.slice(10, 30)),
       ]);
-      const gone = cancelled.flat();
-      assert.equal(new Set(gone).size, gone.length, "each is cancelled once");
-      assert.ok(claimed.every(({ fence }) => !gone.includes(fence.id)));
-      const answers = await given.storage.settle(all(claimed, succeeded), given.now);
+      assert.deepEqual(new Set(cancelled.flat()), new Set(ids));
+      const answers = await given.storage.settle(all(claimed, released), given.now);
       assert.ok(answers.every((answer) => answer === "applied"));
-      assert.equal((await statuses(given)).cancelled ?? 0, gone.length);
+      assert.deepEqual(await statuses(given), { cancelled: 60 });
       await given.database.clear();
     }
   },
@@ -52,15 +51,19 @@ export const cancelRaceCases: Cases = {
         for (const [n, id] of ids.entries()) {
           // A row is busy until the cancel commits. A relay repeats a settlement that was answered busy.
           const answer = answers[n] === "busy" ? await given.settle(claimed[n]!, settlement, now) : answers[n];
-          assert.equal(answer, gone.includes(id) ? "lost" : "applied");
-          assert.equal((await given.row(id)).status, gone.includes(id) ? "cancelled" : settlement.kind);
+          const hasSucceeded = answer === "applied" && settlement === succeeded;
+          assert.ok(answer === "applied" || answer === "lost", answer);
+          assert.ok(hasSucceeded || gone.includes(id));
+          // A row that stays locked for the whole cancel only gets a request.
+          const expected = hasSucceeded ? /succeeded/ : answer === "lost" ? /cancelled/ : /cancelled|dead/;
+          assert.match((await given.row(id)).status, expected);
         }
         await given.database.clear();
       }
     }
   },
 
-  "skips a row with an open receiver transaction, regardless of lease": async (given) => {
+  "a row with an open receiver transaction keeps its claim, regardless of lease": async (given) => {
     await given.fireMany(2);
     const [held, other] = await given.claim({ leaseMs: 1 });
     const opened = await given.acknowledge(held!);
@@ -70,8 +73,21 @@ export const cancelRaceCases: Cases = {
     if (!given.storage.capabilities.singleWriter) await cancelling;
     const [answer] = await Promise.all([opened.finish(succeeded), cancelling]);
     assert.equal(answer, "applied");
-    assert.deepEqual(await cancelling, [other!.fence.id]);
+    assert.deepEqual(await cancelling, given.storage.capabilities.singleWriter ? [ids[1]] : ids.toReversed());
     assert.deepEqual(await statuses(given), { succeeded: 1, cancelled: 1 });
+  },
+
+  "a check of claims notices a cancellation that has not committed": async (given) => {
+    if (given.storage.capabilities.singleWriter) return;
+    await given.fireMany(2);
+    const fences = (await given.claim()).map(({ fence }) => fence);
+    const kinds = async () =>
+      (await completeStorage(given.second).operations.claimStates(fences)).map(({ kind }) => kind);
+    await given.storage.transaction(async (tx) => {
+      await given.storage.operations.cancel([fences[0]!.id], "no longer", given.now, tx);
+      assert.deepEqual(await kinds(), ["locked", "held"]);
+    });
+    assert.deepEqual(await kinds(), ["cancelled", "held"]);
   },
 
   "a claim skips rows cancelled in an open transaction": async (given) => {

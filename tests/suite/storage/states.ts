@@ -83,6 +83,10 @@ const act: Readonly<Record<string, Act>> = {
   cancel: (given, { fence }) => given.storage.operations.cancel([fence.id], "no longer", given.now),
   "cancel (lease lapsed)": (given, { fence }) =>
     given.storage.operations.cancel([fence.id], "no longer", given.later(1_000)),
+  "cancel (no success follows)": async (given, subject) => {
+    await act.cancel!(given, subject);
+    await settling(retryIn(1_000))(given, subject);
+  },
   dismiss: (given, { fence }) => completeStorage(given.storage).operations.dismiss([fence.id], "gone", given.now),
   requeue: (given, { fence }) => given.storage.operations.requeue([fence.id], given.now),
   "replay": (given, { event }) => {
@@ -91,10 +95,13 @@ const act: Readonly<Record<string, Act>> = {
   },
 };
 
-/** Impossible pairs: an unclaimed row has no lease to lapse. */
-const senseless = new Set(
-  ["pending", "failed"].flatMap((status) => ["claim", "cancel"].map((action) => `${status}, ${action} (lease lapsed)`)),
-);
+/** Impossible pairs: an unclaimed row has no lease to lapse, and no outcome to wait for. */
+const senseless = new Set([
+  ...["pending", "failed"].map((status) => `${status}, claim (lease lapsed)`),
+  ...["pending", "failed", "dead", "orphaned"].flatMap((status) =>
+    ["lease lapsed", "no success follows"].map((when) => `${status}, cancel (${when})`)
+  ),
+]);
 
 const afterFailure = (action: string) => action.includes("has failed before");
 

@@ -19,6 +19,7 @@ import { clock, escapedSql, integers, micros, raw, type SqlText, valuesTable, wh
 import { hasNoLiveLease, isHeldByClaim, isParked } from "./fragments/leases.ts";
 import { isDue, isOwedTo, isOwedToTarget } from "./fragments/queues.ts";
 import { idsOf, lockRows, updateRows } from "./fragments/rows.ts";
+import { cancelReason } from "./cancellation.ts";
 
 /** Above this many receivers, one statement first rules out those that are owed nothing. */
 const MAX_UNFILTERED_RECEIVERS = 8;
@@ -53,6 +54,7 @@ export interface LockedDelivery extends Omit<ClaimedDelivery, "fence" | "event">
   readonly id: string;
   readonly eventId: string;
   readonly claimedAt: Instant;
+  readonly cancelReason: string | null;
   /** Null if the event was deleted. */
   readonly payloadBytes: number | null;
 }
@@ -327,7 +329,8 @@ function nextClaimTime(now: SqlText): SqlText {
   return escapedSql`greatest(${now}, coalesce(delivery.claimed_at, 0) + 1)`;
 }
 
-function lockedColumns({ events }: MysqlTables, now: Instant | undefined): ColumnsOf<LockedDelivery> {
+function lockedColumns(tables: MysqlTables, now: Instant | undefined): ColumnsOf<LockedDelivery> {
+  const { events } = tables;
   const payloadBytes = escapedSql`(select event.payload_bytes from ${events} event where event.id = delivery.event_id)`;
   return {
     id: text("delivery.id"),
@@ -342,6 +345,7 @@ function lockedColumns({ events }: MysqlTables, now: Instant | undefined): Colum
     owedSince: instant("delivery.owed_since"),
     claimedAt: instant(nextClaimTime(clock(now))),
     claimedNow: instant(clock(now)),
+    cancelReason: nullable(text(cancelReason(tables))),
     payloadBytes: nullable(integer(payloadBytes)),
   };
 }
@@ -377,6 +381,7 @@ export async function withEvents(
       dueAt: row.dueAt,
       owedSince: row.owedSince,
       claimedNow: row.claimedNow,
+      cancelReason: row.cancelReason,
       event: eventsById.get(row.eventId) ?? deletedEvent(row.eventId),
     })
   );

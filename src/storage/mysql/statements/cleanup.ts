@@ -57,6 +57,7 @@ function probesOf(tables: MysqlTables, search: CleanupSearch): Probes {
     finished: [erased(ERASURE_MARKS.finished)],
     pruneStranded: [stranded("event", escapedSql`delivery.event_id < ${search.firstRetainedId}`)],
     cancelStranded: [stranded("ordered", escapedSql`delivery.order_phase in ('owed', 'blocking')`)],
+    pruneCancellations: [{ rows: escapedSql`${tables.cancellations} request`.text }],
     pruneTargets: [
       probe(escapedSql`${limits} record`, escapedSql`record.expires_at_ms <= ${now} div 1000`),
       probe(escapedSql`${pauses} pause`, escapedSql`json_contains_path(pause.state, 'one', '$.target')`),

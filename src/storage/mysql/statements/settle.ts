@@ -12,6 +12,7 @@ import type { MysqlSession } from "../session.ts";
 import { clock, escapedSql, integers, micros, raw, type SqlText } from "../escaped_sql.ts";
 import { withFailure } from "./fragments/failures.ts";
 import { type RowValues, updateRows } from "./fragments/rows.ts";
+import { cancelReason } from "./cancellation.ts";
 
 /** A delivery's latest claim. */
 export interface StoredClaim {
@@ -39,10 +40,11 @@ export interface StoredDelivery extends StoredClaim {
   readonly dueAt: Instant | null;
   readonly lastError: string | null;
   readonly failures: string | null;
+  readonly cancelReason: string | null;
 }
 
 /** The columns that `valuesAfter` needs. */
-export function deliveryColumns(now: Instant | undefined): ColumnsOf<StoredDelivery> {
+export function deliveryColumns(tables: MysqlTables, now: Instant | undefined): ColumnsOf<StoredDelivery> {
   return {
     ...CLAIM_COLUMNS,
     now: instant(clock(now)),
@@ -52,6 +54,7 @@ export function deliveryColumns(now: Instant | undefined): ColumnsOf<StoredDeliv
     dueAt: nullable(instant("delivery.due_at")),
     lastError: nullable(text("delivery.last_error")),
     failures: nullable(text("delivery.failures")),
+    cancelReason: nullable(text(cancelReason(tables))),
   };
 }
 
@@ -121,17 +124,17 @@ export function successAssignments(alias: string, now?: Instant): SqlText {
     ${delivery}.leased_until = null`;
 }
 
-/** The values that a row has once the settlement is recorded. */
+/** The values that a row has once the settlement is recorded. After a request to cancel, it ends as cancelled. */
 export function valuesAfter(settlement: Settlement, row: StoredDelivery): RowValues {
   const outcome = columnsOf(settlement);
   return {
     id: BigInt(row.id),
-    status: outcome.status ?? row.status,
+    status: row.cancelReason === null ? outcome.status ?? row.status : "cancelled",
     attempts: row.attempts + outcome.attempts,
     available_at: outcome.dueAt ?? (outcome.delayMs === null ? row.availableAt : row.now + micros(outcome.delayMs)),
     due_at: outcome.dueAt ?? row.dueAt,
-    completed_at: outcome.completes ? row.now : null,
-    last_error: outcome.error ?? row.lastError,
+    completed_at: outcome.completes || row.cancelReason !== null ? row.now : null,
+    last_error: row.cancelReason ?? outcome.error ?? row.lastError,
     failures: withFailure(row.failures, "failure" in settlement ? settlement.failure : undefined, row.now),
     leased_until: null,
   };

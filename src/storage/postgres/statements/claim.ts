@@ -94,7 +94,7 @@ export function claimStatements(owed: string) {
             from claimed
             left join lateral (${eventOf(owed, "claimed")}) event on true`;
         },
-        columns: ({ now }) => claimColumns("claimed", "event", now),
+        columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
       })
     ),
 
@@ -144,7 +144,7 @@ export function claimStatements(owed: string) {
             from claimed
             left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
         },
-        columns: ({ now }) => claimColumns("claimed", "event", now),
+        columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
       })
     ),
 
@@ -192,7 +192,7 @@ export function claimStatements(owed: string) {
             from claimed
             left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
         },
-        columns: ({ now }) => claimColumns("claimed", "event", now),
+        columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
       })
     ),
 
@@ -241,7 +241,7 @@ export function claimStatements(owed: string) {
             from claimed
             left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`;
         },
-        columns: ({ now }) => claimColumns("claimed", "event", now),
+        columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
       })
     ),
 
@@ -274,7 +274,7 @@ export function claimStatements(owed: string) {
         select ${columns}
         from claimed
         left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`,
-      columns: ({ now }) => claimColumns("claimed", "event", now),
+      columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
     }),
 
     /** Claims the due deliveries of the listed events to these receivers, and skips locked ones. */
@@ -306,7 +306,7 @@ export function claimStatements(owed: string) {
         select ${columns}
         from claimed
         left join lateral (${eventOncePerClaim(owed, "claimed")}) event on true`,
-      columns: ({ now }) => claimColumns("claimed", "event", now),
+      columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
     }),
 
     takeOverDeliveries: takeoverStatement("take_over_deliveries", `${owed}.deliveries`),
@@ -333,7 +333,7 @@ export function claimStatements(owed: string) {
         select ${columns}
         from claimed
         left join lateral (${eventOf(owed, "claimed")}) event on true`,
-      columns: ({ now }) => claimColumns("claimed", "event", now),
+      columns: ({ now }) => claimColumns(owed, "claimed", "event", now),
     }),
   };
 }

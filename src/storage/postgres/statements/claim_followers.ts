@@ -93,7 +93,7 @@ export function followerStatements(owed: string) {
           join followers follower on follower.id = claimed.id`;
       },
       columns: ({ now }) => ({
-        ...claimColumns("claimed", "event", now),
+        ...claimColumns(owed, "claimed", "event", now),
         predecessorId: text("follower.predecessor_id"),
       }),
     }),

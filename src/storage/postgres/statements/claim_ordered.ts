@@ -178,7 +178,7 @@ export function orderedStatements(owed: string) {
           end`;
         return claimInTurn(owed, { choose, isDue, progress: nextCursor, claim: { worker, leases, now }, columns });
       },
-      columns: ({ now }) => inTurnColumns<string | null>(now),
+      columns: ({ now }) => inTurnColumns<string | null>(owed, now),
     }),
 
     /**
@@ -235,7 +235,7 @@ export function orderedStatements(owed: string) {
         )`;
         return claimInTurn(owed, { choose, isDue, progress, claim: { worker, leases, now }, columns });
       },
-      columns: ({ now }) => inTurnColumns<TargetProgress>(now),
+      columns: ({ now }) => inTurnColumns<TargetProgress>(owed, now),
     }),
 
     /** Claims those of the listed deliveries that are their keys' candidates. A pending one need not be due yet. */
@@ -259,7 +259,7 @@ export function orderedStatements(owed: string) {
           )`;
         return claimInTurn(owed, { choose, isDue, claim: { worker, leases, now }, columns });
       },
-      columns: ({ now }) => inTurnColumns<null>(now),
+      columns: ({ now }) => inTurnColumns<null>(owed, now),
     }),
 
     /** Claims those due deliveries of the listed events that are their keys' candidates. */
@@ -282,7 +282,7 @@ export function orderedStatements(owed: string) {
           )`;
         return claimInTurn(owed, { choose, isDue, claim: { worker, leases, now }, columns });
       },
-      columns: ({ now }) => inTurnColumns<null>(now),
+      columns: ({ now }) => inTurnColumns<null>(owed, now),
     }),
   };
 }

@@ -70,6 +70,7 @@ function probesOf(owed: string, firstRetainedId: string, retention: RetentionSql
         order by receiver_key, order_key, id`,
       isWork: isStranded,
     })),
+    pruneCancellations: [{ rows: `${owed}.cancellations request` }],
     pruneTargets: [
       { rows: `${owed}.receiver_limits record`, isWork: `record.expires_at_ms <= ${nowSeconds} * 1000` },
       { rows: `${owed}.pauses pause`, isWork: `${readableState("pause")} -> 'target' is not null` },

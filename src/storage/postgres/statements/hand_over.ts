@@ -121,7 +121,7 @@ export function handOverStatements(owed: string) {
           from successes success
           where (success.id, success.claimed_at) not in (select deleted.id, deleted.claimed_at from deleted)`;
       },
-      columns: ({ now }) => claimOrReportColumns<MissedSuccess>("claimed", "event", now),
+      columns: ({ now }) => claimOrReportColumns<MissedSuccess>(owed, "claimed", "event", now),
     }),
   };
 }

@@ -1,11 +1,9 @@
-/** The statements with which an operator requeues, retries, cancels or dismisses deliveries. */
+/** The statements with which an operator requeues, retries or dismisses deliveries. */
 import type { RetryableRecord } from "../../contract/operations.ts";
-import { nullable, text } from "../../sql/columns.ts";
+import { text } from "../../sql/columns.ts";
 import { stamp } from "../timestamps.ts";
 import { isIntact, resetToPending } from "./fragments/deliveries.ts";
-import { hasNoLiveLease } from "./fragments/leases.ts";
 import { isNullWithoutIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
-import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 
@@ -99,41 +97,6 @@ export function operationStatements(owed: string) {
           due_at = case when delivery.due_at > ${now} then ${now} else delivery.due_at end
         where delivery.id = any(array(select locked.id from locked))
         returning 1`,
-    }),
-
-    /**
-     * Cancels owed deliveries that have no live lease, and returns their ids. Skips locked rows, which are running or
-     * being settled. If the application's transaction has already ended, it changes nothing and returns one null id.
-     *
-     * Clears `claimed_by`, so that a late outcome of an expired claim is classified as lost. Keeps `claimed_at`, which
-     * the next claim must exceed if the row is reopened.
-     */
-    cancelOwed: statement({
-      name: "cancel_owed",
-      parameters: { deliveryIds: parameter.array("bigint"), now: parameter.clock, reason: parameter.text, mark: MARK },
-      sql: ({ deliveryIds, now, reason, mark }, columns) => `
-        with locked as materialized (
-          select delivery.id
-          from ${owed}.deliveries delivery
-          where delivery.id = any(${deliveryIds})
-            -- With a test of completed_at, the planner could scan the whole index of owed rows.
-            and delivery.status in ('pending', 'failed')
-            and ${hasNoLiveLease("delivery", now)}
-            and ${isInMarkedTransaction(mark)}
-          order by delivery.id
-          for no key update skip locked
-        ),
-        cancelled as (
-          update ${owed}.deliveries delivery
-          set status = 'cancelled', completed_at = ${now}, last_error = ${reason},
-            claimed_by = null, leased_until = null
-          where delivery.id = any(array(select locked.id from locked))
-          returning delivery.id
-        )
-        select ${columns} from cancelled
-        union all
-        select null where not ${isInMarkedTransaction(mark)}`,
-      columns: { id: nullable(text("cancelled.id")) },
     }),
 
     /**

@@ -128,8 +128,8 @@ export function claimInTurn(owed: string, { choose, isDue, progress, claim, colu
 }
 
 /** The result columns of `claimInTurn`. */
-export function inTurnColumns<Progress>(now: string): ColumnsOf<ClaimOrReport<TurnReport<Progress>>> {
-  return claimOrReportColumns("claimed", "event", now);
+export function inTurnColumns<Progress>(owed: string, now: string): ColumnsOf<ClaimOrReport<TurnReport<Progress>>> {
+  return claimOrReportColumns(owed, "claimed", "event", now);
 }
 
 /** Builds the statement that creates turn counters. `owed` is the schema's quoted name. */

@@ -21,6 +21,7 @@ import { fenceIn, fenceJson, isHeldByClaim } from "./fragments/leases.ts";
 import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
+import { cancelReasonOf } from "../../sql/cancellation.ts";
 
 /** Builds the statements for outcomes and leases. `owed` is the schema's quoted name. */
 export function settleStatements(owed: string) {
@@ -236,7 +237,7 @@ interface OutcomeSql {
   readonly selectFromMissed: string;
 }
 
-/** The statement that records any mix of outcomes. */
+/** The statement that records any mix of outcomes. After a request to cancel, any but a success ends as cancelled. */
 export function recordOutcomes(
   owed: string,
   { settlements, lock, recordedAt, delaysFrom, selectFromMissed }: OutcomeSql,
@@ -251,7 +252,7 @@ export function recordOutcomes(
       ${LOW_ROW_ESTIMATE}
     ),
     locked as materialized (
-      select settlement.*
+      select settlement.*, ${cancelReasonOf(`${owed}.cancellations`, "settlement.id")} as cancel_reason
       from settlements settlement
       cross join lateral (
         select 1
@@ -275,15 +276,18 @@ export function recordOutcomes(
     ),
     updated as (
       update ${owed}.deliveries delivery
-      set status = coalesce(outcome.status, delivery.status),
+      set status = case
+          when outcome.cancel_reason is null then coalesce(outcome.status, delivery.status)
+          else 'cancelled'
+        end,
         attempts = delivery.attempts + outcome.added_attempts,
         leased_until = null,
         available_at = coalesce(
           outcome.due_at, ${delaysFrom} + outcome.delay_ms * interval '1 millisecond', delivery.available_at
         ),
         due_at = coalesce(outcome.due_at, delivery.due_at),
-        completed_at = case when outcome.is_final then ${recordedAt} end,
-        last_error = coalesce(outcome.error, delivery.last_error),
+        completed_at = case when outcome.is_final or outcome.cancel_reason is not null then ${recordedAt} end,
+        last_error = coalesce(outcome.cancel_reason, outcome.error, delivery.last_error),
         failures = ${appendFailure("delivery.failures", "outcome.failure", recordedAt)}
       from locked outcome
       where outcome.status is distinct from 'succeeded'

@@ -34,6 +34,7 @@ import { followerStatements } from "./claim_followers.ts";
 import { handOverStatements } from "./hand_over.ts";
 import { turnStatements } from "./ordered_turns.ts";
 import { nextDueStatements } from "./next_due.ts";
+import { cancellationStatements } from "./cancellation.ts";
 
 /** The payload of the listener's test notification. Wake-ups have an empty payload. */
 export const SELF_TEST = "test";
@@ -64,6 +65,7 @@ export function statementsOf(name: string) {
     ...reopenStatements(owed),
     ...blockedKeyStatements(owed),
     ...operationStatements(owed),
+    ...cancellationStatements(owed),
     ...sampleStatements(owed),
     ...queryStatements(owed),
     ...erasureStatements(owed),

@@ -99,7 +99,7 @@ export function claimStatements(tables: Tables) {
           ${REQUIRE_FAILURES_COLUMN}
         where ${isHeldByClaim("delivery", fence)}
         returning ${columns}`,
-      columns: ({ now }) => leasedColumns(now),
+      columns: ({ now }) => leasedColumns(tables, now),
     }),
 
     /** Reads the event for `take`. */
@@ -318,7 +318,8 @@ export interface Lease {
  * `not indexed` forces lookups by id. The planner knows neither the list's length nor the backlog's, and might
  * otherwise read the whole index of owed rows.
  */
-function lease({ deliveries }: Tables, isReady: (row: string, now: string, dueForMs: string) => string): Lease {
+function lease(tables: Tables, isReady: (row: string, now: string, dueForMs: string) => string): Lease {
+  const { deliveries } = tables;
   const parameters = {
     ids: parameter.ids,
     worker: parameter.text,
@@ -341,7 +342,7 @@ function lease({ deliveries }: Tables, isReady: (row: string, now: string, dueFo
         where ${isStillClaimable("delivery", claim)}`,
       columns: ({ foundAt, now }) => ({
         leased: packedRows<LeasedDelivery>({
-          ...leasedColumns(now),
+          ...leasedColumns(tables, now),
           claimedAt: instant(nextClaimTime("delivery", foundAt)),
           lapses: integer(nextLapses("delivery")),
         }),

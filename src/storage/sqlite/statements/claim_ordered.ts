@@ -354,7 +354,7 @@ function lease(
         and ${hasNoLiveLease("delivery", now)}
         and ${isNextForKey(tables, "delivery", blockingReceivers)}
       returning ${columns}`,
-    columns: ({ now }) => leasedColumns(now),
+    columns: ({ now }) => leasedColumns(tables, now),
   });
 }
 

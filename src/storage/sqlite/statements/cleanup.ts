@@ -50,6 +50,7 @@ function probesOf(tables: Tables, firstRetainedId: string, retention: RetentionS
       stranded(orderedIndex, "completed_at is null and order_key is not null"),
       stranded(blockingIndex, "status = 'dead' and passed_at is null and order_key is not null"),
     ],
+    pruneCancellations: [{ rows: `${tables.cancellations} request` }],
     pruneTargets: [
       { rows: `${limits} record`, isWork: `record.expires_at_ms * 1000 <= ${now}` },
       { rows: `${pauses} pause`, isWork: "pause.state -> 'target' is not null" },

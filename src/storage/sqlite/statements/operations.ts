@@ -1,9 +1,7 @@
-/** The statements with which an operator requeues, retries, cancels or dismisses deliveries, under the write lock. */
+/** The statements with which an operator requeues, retries or dismisses deliveries, under the write lock. */
 import type { RetryableRecord } from "../../contract/operations.ts";
 import { idCursor } from "../../contract/keys.ts";
-import { text } from "../../sql/columns.ts";
 import { isIntact, resetToPending } from "./fragments/deliveries.ts";
-import { hasNoLiveLease } from "./fragments/leases.ts";
 import * as parameter from "./parameter.ts";
 import { shapeOf } from "./shapes.ts";
 import { statement } from "./statement.ts";
@@ -44,25 +42,6 @@ export function operationStatements(tables: Tables) {
           -- A row that is not due has a live lease if it was claimed early or waits in a task queue.
           and coalesce(leased_until <= ${now}, true)
         returning 1`,
-    }),
-
-    /**
-     * Cancels owed deliveries that have no live lease, and returns their ids.
-     *
-     * Clears `claimed_by`, so that a late outcome of an expired claim is classified as lost. Keeps `claimed_at`, which
-     * the next claim must exceed if the row is reopened.
-     */
-    cancelOwed: statement({
-      parameters: { deliveryIds: parameter.ids, now: parameter.clock, reason: parameter.text },
-      sql: ({ deliveryIds, now, reason }, columns) => `
-        update ${tables.deliveries} as delivery not indexed
-        set status = 'cancelled', completed_at = ${now}, last_error = ${reason},
-          claimed_by = null, leased_until = null
-        where delivery.id in (select value from json_each(${deliveryIds}))
-          and delivery.completed_at is null
-          and ${hasNoLiveLease("delivery", now)}
-        returning ${columns}`,
-      columns: { id: text("id") },
     }),
 
     /** Cancels dead and orphaned deliveries, and returns a row for each. */

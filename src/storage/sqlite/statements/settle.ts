@@ -16,6 +16,7 @@ import * as parameter from "./parameter.ts";
 import { shapeOf } from "./shapes.ts";
 import { statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
+import { cancelReasonOf } from "../../sql/cancellation.ts";
 
 /**
  * Fences, grouped by the claim that made them. Statements take this list already encoded, so that they can share it.
@@ -87,7 +88,7 @@ function claimKeyOf(id: string, claimedAt: string): string {
 }
 
 /** Builds the statements of `settle`, `acknowledge`, `renew` and `releaseUnknown`. */
-export function settleStatements({ deliveries, owedIndex }: Tables) {
+export function settleStatements({ deliveries, cancellations, owedIndex }: Tables) {
   return {
     /**
      * Returns the claims that no longer hold their rows. It runs before the writes below and under the same lock, so
@@ -125,20 +126,24 @@ export function settleStatements({ deliveries, owedIndex }: Tables) {
         where ${isHeldByOneOf("delivery", "fence")}`,
     }),
 
-    /** Records all other outcomes. Delays are added to the database's clock, so a relay's clock may be wrong. */
+    /**
+     * Records all other outcomes, as cancelled if that was requested. Delays are added to the database's clock, so a
+     * relay's clock may be wrong.
+     */
     settle: statement({
       parameters: { outcomes: OUTCOMES, now: parameter.clock },
       sql: ({ outcomes, now }) => {
         const outcome = OUTCOMES.fieldsOf("listed.value");
+        const cancelReason = cancelReasonOf(cancellations, "delivery.id");
         return `
           update ${deliveries} as delivery not indexed
-          set status = coalesce(${outcome.status}, status),
+          set status = case when ${cancelReason} is null then coalesce(${outcome.status}, status) else 'cancelled' end,
             attempts = attempts + (${outcome.attemptsUsed}),
             available_at = coalesce(${outcome.dueAt}, ${now} + (${outcome.delay}), available_at),
             due_at = coalesce(${outcome.dueAt}, due_at),
-            completed_at = case when ${outcome.completes} then ${now} end,
+            completed_at = case when (${outcome.completes}) or ${cancelReason} is not null then ${now} end,
             failures = ${appendFailure("failures", `(${outcome.failure})`, now)},
-            last_error = coalesce(${outcome.error}, last_error),
+            last_error = coalesce(${cancelReason}, ${outcome.error}, last_error),
             leased_until = null
           from json_each(${outcomes}) listed
           where ${isHeldByClaim("delivery", outcome)}`;

@@ -36,6 +36,7 @@ import { operationStatements } from "./operations.ts";
 import { settleStatements } from "./settle.ts";
 import type { SqliteQueries } from "./statement.ts";
 import { successStatements } from "./successes.ts";
+import { cancellationStatements } from "./cancellation.ts";
 
 /** The statements for one table prefix. SQLite has no equivalent of NOTIFY. */
 export type Statements = Readonly<ReturnType<typeof statementsFor>>;
@@ -57,6 +58,7 @@ export function statementsFor(names: Names) {
     ...reopenStatements(tables),
     ...blockedKeyStatements(tables),
     ...operationStatements(tables),
+    ...cancellationStatements(tables),
     ...sampleStatements(tables),
     ...queryStatements(tables),
     ...nextDueStatements(tables),

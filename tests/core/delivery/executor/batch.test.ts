@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import type { BatchContext } from "../../../../src/declaration/batch.ts";
 import type { Attempt } from "../../../../src/delivery/attempt/attempt.ts";
 import { OpenBatches } from "../../../../src/delivery/executor/open_batches.ts";
+import type { CancellationCheck } from "../../../../src/delivery/attempt/cancellation_check.ts";
 import { AttemptTimeouts } from "../../../../src/delivery/executor/attempt_timeouts.ts";
 import { callHandler } from "../../../../src/delivery/executor/call_handler.ts";
 import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
@@ -34,7 +35,8 @@ function given(
     batching,
   );
   core.registry.replace("stock.reserve", handler as never);
-  const batches = new OpenBatches(new AttemptTimeouts(), new Map(), () => Promise.resolve());
+  const cancellations = { checkAll: () => {} } as unknown as CancellationCheck;
+  const batches = new OpenBatches(new AttemptTimeouts(), cancellations, new Map(), () => Promise.resolve());
   const start = (id: number): Attempt => {
     const { attempt } = attemptOf(core, id);
     batches.join(attempt);

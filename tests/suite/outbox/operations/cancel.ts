@@ -63,6 +63,13 @@ export const cancelCases: Cases = {
     assert.deepEqual((await given.rows()).map(({ status }) => status), ["pending", "pending"]);
   },
 
+  "refuses a target for a receiver that has none": async (given) => {
+    await assert.rejects(
+      cancelDeliveries(given.outbox([onOrder("mail")]), { receivers: ["mail"], target: "acme", reason }),
+      { name: "TypeError", message: /by target: receiver "mail" has no targets/ },
+    );
+  },
+
   "replay restores a cancelled delivery": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     const ids = await given.fire(outbox, order());
@@ -98,13 +105,13 @@ export const cancelCases: Cases = {
     assert.deepEqual(await cancelDeliveries(outbox, { receivers: ["gone"], reason }), { cancelled: 1 });
   },
 
-  "cancels failed deliveries but not claimed ones": async (given) => {
+  "cancels failed and claimed deliveries, but not successes": async (given) => {
     const outbox = given.outbox([failing("mail"), onOrder("stock"), onOrder("held")]);
     await given.fire(outbox, order());
     const receivers = [{ key: "held", leaseMs: 3_600_000 }];
     const [held] = await given.storage.claim({ worker: "w1", receivers, limit: 1 });
     await deliverPending(outbox);
-    assert.deepEqual(await cancelDeliveries(outbox, { event: OrderPlaced, reason }), { cancelled: 1 });
+    assert.deepEqual(await cancelDeliveries(outbox, { event: OrderPlaced, reason }), { cancelled: 2 });
     assert.deepEqual(await cancelledRows(given), ["mail"]);
     assert.deepEqual(await given.storage.settle([{ fence: held!.fence, settlement: { kind: "succeeded" } }]), [
       "applied",

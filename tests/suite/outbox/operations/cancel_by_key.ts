@@ -62,13 +62,15 @@ const EITHER_SEARCH: Cases = {
     assert.equal(await would({ receivers: [] }), 0);
   },
 
-  "skips the key's running and settled deliveries": async (given) => {
-    const outbox = given.outbox([remind, welcome]);
+  "includes the key's claimed and dead deliveries, but not its successes": async (given) => {
+    const bounce = receiver(SignedUp, "bounce", () => Promise.reject(new Error("503")), { maxAttempts: 1 });
+    const outbox = given.outbox([remind, welcome, bounce]);
     await given.fire(outbox, SignedUp("a"));
     await deliverPending(outbox, { now: later({ hours: 25 }) });
     await given.fire(outbox, SignedUp("a"));
     await given.steal("welcome");
-    assert.deepEqual(await cancelDeliveries(outbox, { key: "a", reason: "left" }), { cancelled: 1 });
+    assert.deepEqual(await cancelDeliveries(outbox, { key: "b", reason: "left" }), { cancelled: 0 });
+    assert.deepEqual(await cancelDeliveries(outbox, { key: "a", reason: "left" }), { cancelled: 4 });
     assert.deepEqual(await statuses(given), ["succeeded", "cancelled"]);
   },
 
@@ -124,14 +126,17 @@ export const cancelByKeyCases: Cases = {
     assert.deepEqual(await statuses(given), ["pending"]);
   },
 
-  "warns once of a receiver whose events have no key": async (given) => {
+  "a key is refused for a receiver or event that has none": async (given) => {
     const outbox = given.outbox([remind, receiver(Keyless, "track", () => {})]);
-    for (const key of ["a", "b"]) {
-      await cancelDeliveries(outbox, { key, receivers: ["remind", "track"], reason: "left" });
+    await given.fire(outbox, SignedUp("a"));
+    await assert.rejects(cancelDeliveries(outbox, { key: "a", receivers: ["remind", "track"], reason: "left" }), {
+      name: "TypeError",
+      message: /by key: no event of receiver "track" has a key; give event\(\) the option key/,
+    });
+    for (const event of [Keyless, "user.seen"]) {
+      await assert.rejects(cancelDeliveries(outbox, { ...reminders, key: "a", event }), /event "user.seen" has no key/);
     }
-    assert.deepEqual(given.logs.problems(), [
-      "warning: cancelling by key finds nothing for receiver track; give its events the option key",
-    ]);
+    assert.deepEqual(await statuses(given), ["pending"]);
   },
 
   "warns once if it must read many owed deliveries, with a statement that builds the index": async (given) => {

@@ -32,7 +32,6 @@ export const dismissCases: Cases = {
     const before = await history();
     assert.equal(before?.length, 2);
 
-    assert.deepEqual(await cancelDeliveries(outbox, { receivers: ["hooks"], reason }), { cancelled: 0 });
     assert.deepEqual(await dismissDeliveries(outbox, { receivers: ["hooks"], reason }), { dismissed: 1 });
     assert.deepEqual(await dismissDeliveries(outbox, { receivers: ["hooks"], reason }), { dismissed: 0 });
     assert.equal((await outboxHealth(outbox)).dead, 0);

@@ -4,6 +4,7 @@ import type { ClaimedDelivery, EventRecord } from "../../../contract/records.ts"
 import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../sql/claimed.ts";
 import { type ColumnsOf, eventColumns, instant, nullable, text } from "../../../sql/columns.ts";
 import { packed } from "./packed.ts";
+import { cancelReasonOf } from "../../../sql/cancellation.ts";
 
 /** A claimed delivery. The fields of `EventRecord` other than `id` are valid only if `name` is not null. */
 export interface ClaimResult extends Omit<EventRecord, "name"> {
@@ -15,13 +16,14 @@ export interface ClaimResult extends Omit<EventRecord, "name"> {
   readonly receiverKey: string;
   readonly target: string;
   readonly dueAt: Instant | null;
+  readonly cancelReason: string | null;
   readonly state:
     & Readonly<Record<"claimedNow" | "claimedAt" | "availableAt" | "owedSince", Instant>>
     & Readonly<Record<"attempts" | "maxAttempts" | "lapses", number>>;
 }
 
 /** The result columns of a claim, given the aliases of the claimed delivery and its event. */
-export function claimColumns(delivery: string, event: string, now: string): ColumnsOf<ClaimResult> {
+export function claimColumns(owed: string, delivery: string, event: string, now: string): ColumnsOf<ClaimResult> {
   return {
     deliveryId: text(`${delivery}.id`),
     state: packed({
@@ -40,6 +42,7 @@ export function claimColumns(delivery: string, event: string, now: string): Colu
     receiverKey: text(`${delivery}.receiver_key`),
     target: text(`${delivery}.target`),
     dueAt: nullable(instant(`${delivery}.due_at`)),
+    cancelReason: nullable(text(cancelReasonOf(`${owed}.cancellations`, `${delivery}.id`))),
     ...eventColumns(event),
     id: text(`${delivery}.event_id`),
     recordedAt: nullable(instant(`nullif(${event}.recorded_at, ${event}.occurred_at)`)),
@@ -92,6 +95,7 @@ function deliveryIn(row: ClaimResult, event: EventRecord, worker: string): Claim
     dueAt: row.dueAt,
     owedSince,
     claimedNow,
+    cancelReason: row.cancelReason,
     event,
   });
 }

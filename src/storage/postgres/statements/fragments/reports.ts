@@ -14,17 +14,18 @@ export interface ClaimOrReport<Report> extends Omit<ClaimResult, "state"> {
 
 /** Like `claimColumns`, for a select that is followed by `union all select ${reportRow(...)}`. */
 export function claimOrReportColumns<Report>(
+  owed: string,
   delivery: string,
   event: string,
   now: string,
 ): ColumnsOf<ClaimOrReport<Report>> {
-  const columns = claimColumns(delivery, event, now);
+  const columns = claimColumns(owed, delivery, event, now);
   return { ...columns, state: nullable(columns.state), report: nullable(json<Report>("null")) };
 }
 
 /** The select list of a report row, given the SQL of each of the report's fields. */
 export function reportRow<Report>(fields: Record<keyof Report, string>): string {
-  const noDelivery = Object.keys(claimColumns("delivery", "event", "now")).map(() => "null");
+  const noDelivery = Object.keys(claimColumns("owed", "delivery", "event", "now")).map(() => "null");
   const pairs = Object.entries(fields).map(([name, value]) => `'${name}', ${value}`);
   return `${noDelivery.join(", ")}, json_build_object(${pairs.join(", ")})::text`;
 }

@@ -5,6 +5,7 @@ import { byClaimOrder, ClaimedEvent, ClaimedRow, deletedEvent } from "../../../s
 import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "../../../sql/columns.ts";
 import type { Tables } from "../tables.ts";
 import { packedRows } from "./packed.ts";
+import { cancelReasonOf } from "../../../sql/cancellation.ts";
 
 /** A delivery that was claimable when a search read it. */
 export interface Candidate {
@@ -49,10 +50,11 @@ export interface LeasedDelivery extends Omit<ClaimedDelivery, "fence" | "event">
   readonly id: string;
   readonly eventId: string;
   readonly claimedAt: Instant;
+  readonly cancelReason: string | null;
 }
 
 /** The result columns of a leased delivery. They have no alias, because SQLite's RETURNING accepts none. */
-export function leasedColumns(now: string): ColumnsOf<LeasedDelivery> {
+export function leasedColumns({ cancellations }: Tables, now: string): ColumnsOf<LeasedDelivery> {
   return {
     id: text("cast(id as text)"),
     eventId: text("event_id"),
@@ -66,6 +68,7 @@ export function leasedColumns(now: string): ColumnsOf<LeasedDelivery> {
     dueAt: nullable(instant("due_at")),
     owedSince: instant("owed_since"),
     claimedNow: instant(now),
+    cancelReason: nullable(text(cancelReasonOf(cancellations, "id"))),
   };
 }
 
@@ -102,6 +105,7 @@ export function claimedDeliveries(
       dueAt: row.dueAt,
       owedSince: row.owedSince,
       claimedNow: row.claimedNow,
+      cancelReason: row.cancelReason,
       event: eventsById.get(row.eventId) ?? deletedEvent(row.eventId),
     })
   ).sort(byClaimOrder);
