@@ -1,5 +1,6 @@
 import type { Instant } from "../../src/util/instant.ts";
 import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
+import { ROUTER_KEY } from "../../src/storage/contract/routing.ts";
 import { COUNTED, type Counts, type DatabaseState, type StoredRow } from "./database_state.ts";
 
 /** The invariants that must survive any fault. */
@@ -73,9 +74,14 @@ function* judgeRows({ changes, events, rows, attempts }: DatabaseState): Iterabl
   }
 }
 
+/** The router cannot write to the ledger. Its effect is an event's other rows, which `judgeRows` checks. */
+function inLedger(rows: readonly StoredRow[]): StoredRow[] {
+  return rows.filter(({ receiver }) => receiver !== ROUTER_KEY);
+}
+
 function* judgeEffects({ rows, effects }: DatabaseState, { transactional }: Expectations): Iterable<Violation> {
   const byDelivery = Map.groupBy(effects, ({ deliveryId }) => deliveryId);
-  for (const { id, receiver, status, attempts } of rows) {
+  for (const { id, receiver, status, attempts } of inLedger(rows)) {
     const made = (byDelivery.get(id) ?? []).map(({ attempt }) => attempt);
     const succeeded = status === "succeeded";
     const what = `delivery ${id} (${receiver}) is ${status} at attempt ${attempts}, with effects of [${made}]`;
@@ -89,7 +95,7 @@ function* judgeEffects({ rows, effects }: DatabaseState, { transactional }: Expe
 // ledger can therefore be one attempt ahead of the row, but not once the row has succeeded.
 function* checkAttempts({ rows, attempts }: DatabaseState): Iterable<Violation> {
   const byDelivery = Map.groupBy(attempts, ({ deliveryId }) => deliveryId);
-  for (const { id, receiver, status, attempts: recorded } of rows) {
+  for (const { id, receiver, status, attempts: recorded } of inLedger(rows)) {
     const made = new Set((byDelivery.get(id) ?? []).map(({ attempt }) => attempt));
     const ahead = status === "succeeded" ? recorded : recorded + 1;
     const missing = Array.from({ length: recorded }, (_, i) => i + 1).filter((number) => !made.has(number));
@@ -122,7 +128,7 @@ function* judgeCounts({ rows, records, status, metrics, listed, now }: DatabaseS
     const counts = expected.get(row.receiver) ?? NONE;
     expected.set(row.receiver, add(counts, countOf(row, byId.get(row.id), now)));
   }
-  const label = (receiver: string) => listed.has(receiver) ? receiver : "(unlisted)";
+  const label = (receiver: string) => listed.has(receiver) || receiver === ROUTER_KEY ? receiver : "(unlisted)";
   const labelled = new Map<string, Counts>();
   for (const [receiver, counts] of expected) {
     labelled.set(label(receiver), add(labelled.get(label(receiver)) ?? NONE, counts));

@@ -17,6 +17,17 @@ describe("a process that dies, or loses its connection, between two statements",
     assert.ok(points > 100 && kills > 0, `${points} points, ${kills} kills`);
   });
 
+  it(`${kind}: a plain producer's events get their deliveries once, although their router is killed`, async () => {
+    await using explorer = await Explorer.open(kind);
+    const points = await explorer.pointsOf("route");
+    const added = points.findIndex((point) => /^before (addMissing|appendMissing) /.test(point));
+    assert.notEqual(added, -1, points.join("\n"));
+    // The statements that add the deliveries, record the routing and commit, with their replies.
+    for (const point of points.slice(added, added + 8).filter((point) => point.startsWith("before"))) {
+      assert.deepEqual((await explorer.strike({ section: "route", point, fault: "kill" })).wrong, []);
+    }
+  });
+
   // A SQLite file has no connection to cut, and under Bun postgres.js may never settle a query after a cut.
   const cuts: Record<string, Injection> = kind === "libSQL" ? {} : {
     "a committed joined transaction is not reported as failed": {

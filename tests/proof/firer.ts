@@ -1,19 +1,22 @@
 /**
  * Fires until killed: one to three events per transaction, with their ledger changes. A quarter of the events are
- * undone in a savepoint, and a quarter of the transactions roll back. It waits while the backlog is large, so that the
- * storm can finish. Started by storm.ts.
+ * undone in a savepoint, and a quarter of the transactions roll back. Two in five go through a plain producer, whose
+ * events the relays must route. It waits while the backlog is large, so that the storm can finish. Started by storm.ts.
  */
 import process from "node:process";
-import { fire } from "../../mod.ts";
+import { createOutbox, fire } from "../../mod.ts";
 import { applicationStorage } from "../support/application_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
 
 const MOST_OWED = 60;
 const storage = await applicationStorage();
-const outbox = bind(storage);
 const ledger = ledgerOf(storage);
-const owed = owedOn(storage);
+const listing = { outbox: bind(storage), owed: owedOn(storage) };
+const plain = {
+  outbox: createOutbox({ storage, receivers: [], events: [Happened] }),
+  owed: [`owed.route ${Happened.name}`, ...listing.owed],
+};
 console.log("ready");
 
 const undone = new Error("undone");
@@ -24,6 +27,7 @@ for (let n = process.pid * 1_000;; n++) {
   if (n % 10 === 0) {
     await waitFor(isLittle, { what: "the backlog to shrink" });
   }
+  const { outbox, owed } = n % 5 < 2 ? plain : listing;
   await outbox.transaction(async (tx) => {
     for (let i = 0; i <= n % 3; i++) {
       if ((n + i) % 4 === 0) {

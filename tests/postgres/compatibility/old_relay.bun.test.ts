@@ -74,6 +74,29 @@ describe(`a relay of ${BASELINE.release} on today's schema`, { skip: skipWithout
     assert.deepEqual(handled.unordered.toSorted((a, b) => a - b), ids);
   });
 
+  it("leaves a plain producer's events to today's relay, although it lists their receiver and the intake", async () => {
+    const old: Library = await importOld("mod.ts");
+    const { drainOutbox } = await importOld("src/testing/mod.ts");
+    const { sqlIntake } = await importOld("src/delivery/sql_intake.ts");
+    const seen: unknown[] = [];
+    const Placed = current.event("orders.placed");
+    await using shop = await openShop([current.receiver(Placed, "see", () => assert.fail("the old relay's"))]);
+    await using oldOutbox = await openOld(shop, [
+      sqlIntake(),
+      old.receiver(old.event("orders.placed"), "see", (payload) => void seen.push(payload)),
+    ]);
+    const producer = shop.outboxWith([], { events: [Placed] });
+    await producer.transaction((tx) => current.fire(tx, Placed(1)));
+    await producer.close();
+    // A drain runs a relay's search for orphans without its grace period.
+    assert.deepEqual(await drainOutbox(oldOutbox), {});
+    await old.pruneEvents(oldOutbox, { olderThan: { milliseconds: 1 } });
+
+    assert.deepEqual(await current.deliverPending(shop.outbox, { limit: 1 }), { succeeded: 1 });
+    assert.deepEqual(await drainOutbox(oldOutbox), { succeeded: 1 });
+    assert.deepEqual(seen, [1]);
+  });
+
   it("passes its own check, and leaves events fired from SQL to a relay with the intake", async () => {
     const old: Library = await importOld("mod.ts");
     const { drainOutbox } = await importOld("src/testing/mod.ts");

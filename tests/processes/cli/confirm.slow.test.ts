@@ -16,6 +16,7 @@ import { Noted } from "../../support/cli/apps/function.ts";
 import ordered, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
+import { UNRELATED } from "../../suite/outbox/samples.ts";
 
 /** Runs a command, calls `meanwhile` at its prompt, confirms, and returns the output. */
 async function confirmAfter({ url }: Shop, args: string[], meanwhile: () => Promise<unknown>): Promise<string> {
@@ -96,7 +97,7 @@ describe("a confirmed command keeps to its preview", () => {
     it(command, async () => {
       await using given = await shop(await freshDatabase());
       const { storage } = given.outbox;
-      await using outbox = createOutbox({ storage, receivers: [], events: [Noted] });
+      await using outbox = createOutbox({ storage, receivers: [UNRELATED], events: [Noted] });
       const [fired, commit] = [Promise.withResolvers<string>(), Promise.withResolvers<void>()];
       const late = outbox.transaction(async (tx) => {
         fired.resolve((await fire(tx, Noted({ n: 1 })))!);

@@ -5,6 +5,7 @@ import { Noted } from "../../support/cli/apps/function.ts";
 import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
 import { temporaryFile } from "../../support/databases.ts";
+import { UNRELATED } from "../../suite/outbox/samples.ts";
 
 describe("the flags that select and pace past events", () => {
   let given: Shop;
@@ -12,7 +13,7 @@ describe("the flags that select and pace past events", () => {
 
   before(async () => {
     given = await shop(temporaryFile());
-    const earlier = createOutbox({ storage: given.outbox.storage, receivers: [], events: [Noted] });
+    const earlier = createOutbox({ storage: given.outbox.storage, receivers: [UNRELATED], events: [Noted] });
     const note = (options = {}) => earlier.transaction((tx) => fire(tx, Noted({ n: 1 }), options));
     ids = {
       backdated: await note({ occurredAt: new Date("2020-02-03") }),

@@ -10,6 +10,7 @@ import { runtimePath, startExecutable, thisRuntime } from "../../support/process
 import { startOnTerminal } from "../../support/terminal.ts";
 import { mailOutbox, Placed } from "../../support/cli/apps/mail.ts";
 import { app, type Ended } from "../../support/cli/command.ts";
+import { UNRELATED } from "../../suite/outbox/samples.ts";
 
 const RELAY = new URL("../../../relay.ts", import.meta.url);
 const MODULE = "./ann's {app} $HOME.ts";
@@ -142,7 +143,7 @@ it("the logged command delivers the events that a receiver missed, and no earlie
   using given = project();
   await using outbox = mailOutbox("us", given.urls.US_URL);
   await outbox.storage.migrate();
-  await using web = createOutbox({ storage: outbox.storage, receivers: [], events: [Placed] });
+  await using web = createOutbox({ storage: outbox.storage, receivers: [UNRELATED], events: [Placed] });
   const place = () => web.transaction((tx) => fire(tx, Placed({ email: "ann@example.com" })));
   const once = `owed ${shellWord(MODULE)} ${OPTIONS} --outbox us --once`;
   await place();

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { createOutbox, deliverPending, event, fireAll } from "../../../mod.ts";
 import { Noted } from "../../support/cli/apps/function.ts";
 import { places, type Shop, shop } from "../../support/cli/shop.ts";
+import { UNRELATED } from "../../suite/outbox/samples.ts";
 
 async function json(given: Shop, line: string) {
   const [name, ...args] = line.split(" ");
@@ -16,7 +17,7 @@ for (const [name, open] of Object.entries(places)) {
     it("page through past events and backfill them", async () => {
       await using given = await shop(await open());
       const Removed = event<{ n: number }>("cli.removed");
-      const before = createOutbox({ storage: given.outbox.storage, receivers: [], events: [Noted, Removed] });
+      const before = createOutbox({ storage: given.outbox.storage, receivers: [UNRELATED], events: [Noted, Removed] });
       const [a, b, removed] = await before.transaction((tx) =>
         fireAll(tx, [Noted, Noted, Removed].map((each) => each({ n: 1 })))
       );

@@ -24,6 +24,7 @@ import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { isConnectionLoss } from "../../../src/storage/postgres/drivers/errors.ts";
 import { execute } from "../../processes/e2e/app.ts";
+import { backgroundWork } from "../../support/relay.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { ledgerOf } from "../app.ts";
 import type { Expectations } from "../checker.ts";
@@ -195,6 +196,18 @@ export class Workload {
     return ids;
   }
 
+  /** Fires events with their changes from an outbox that lists no receivers. */
+  async fireFromPlainProducer(of: typeof Happened, count: number): Promise<void> {
+    const { direct, clock = systemClock } = this.#ways;
+    const producer = buildOutbox({ storage: direct, receivers: [], events: [of] }, clock);
+    await producer.transaction(async (tx) => {
+      for (const id of await fireAll(tx, Array.from({ length: count }, (_, n) => of({ n })))) {
+        await this.ledger.changed(tx.client, id!, [`owed.route ${of.name}`, ...OWED.get(of)!]);
+      }
+    });
+    await backgroundWork(producer);
+  }
+
   /** Fires an event with its change through the Postgres function. */
   async fireFromSql(): Promise<void> {
     await this.#ways.direct.transaction(async ({ client }) => {
@@ -304,6 +317,12 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   },
   async intake(workload) {
     await workload.fireFromSql();
+    await workload.deliver();
+  },
+  async route(workload) {
+    await workload.fireFromPlainProducer(Chained, 2);
+    await workload.fireFromPlainProducer(Fanned, 1);
+    await workload.fireFromPlainProducer(Later, 1);
     await workload.deliver();
   },
   async renew(workload) {

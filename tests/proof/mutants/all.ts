@@ -22,6 +22,7 @@ import { progressMutants } from "./progress.ts";
 import { propertyMutants } from "./properties.ts";
 import { erasureMutants } from "./erasure.ts";
 import { retryMutants } from "./retry.ts";
+import { routingMutants } from "./routing.ts";
 import { ruleMutants } from "./rules.ts";
 import { sqliteMutants } from "./sqlite.ts";
 import { standbyMutants } from "./standby.ts";
@@ -49,6 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...progressMutants,
   ...propertyMutants,
   ...retryMutants,
+  ...routingMutants,
   ...dismissMutants,
   ...erasureMutants,
   ...diagnosisMutants,

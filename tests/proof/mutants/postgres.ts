@@ -365,7 +365,7 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     ["Postgres: a follower is locked", "for no key update skip locked", "", "is locked"],
   ]),
-  ...mutantsOf("src/delivery/sql_intake.ts", INTAKE_BATCHES, [
+  ...mutantsOf("src/delivery/routing_batch.ts", INTAKE_BATCHES, [
     ["Postgres: a follower waits for its predecessor", "!ended.has(predecessorId)", "false", "is retried"],
   ]),
   ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [

@@ -77,7 +77,7 @@ export const missedEventCases: Cases = {
     assert.equal(shop.warnings.length, 1);
   }),
 
-  "check and runOnce report a firing process without any receiver": inShop(async (shop) => {
+  "check and runOnce report a firing process without any durable receiver": inShop(async (shop) => {
     const audit = receiver(anyEvent, "audit", nothing);
     await shop.worker([audit]);
     await shop.fire(shop.process([]), 2);
@@ -162,7 +162,7 @@ export const missedEventCases: Cases = {
     assert.deepEqual(await gaps(worker), ["points missed 2"]);
   }),
 
-  "so does one with its own name and no receivers": inShop(async (shop) => {
+  "so does one with its own name and no durable receivers": inShop(async (shop) => {
     const worker = await shop.worker([points], { app: "worker" });
     await shop.fire(shop.process([], { app: "web" }), 2);
     assert.deepEqual(await gaps(worker), ["points missed 2"]);

@@ -15,6 +15,7 @@ import { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { uuidv7 } from "../../../../src/util/uuid.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { type Case, type Given, upTo } from "../given.ts";
+import { UNRELATED } from "../samples.ts";
 
 export const Placed = event<number>("order.placed");
 export const Viewed = event<number>("page.viewed");
@@ -30,6 +31,8 @@ export class Shop {
   }
 
   process(receivers: Receiver[], options: Partial<CreateOutboxOptions> = {}): Outbox {
+    // A plain producer's events would be routed, and so not missed.
+    if (receivers.length === 0) receivers = [UNRELATED];
     return buildOutbox({ storage: this.#given.storage, receivers, events: [Placed, Viewed], ...options }, this.clock);
   }
 
