@@ -10,7 +10,10 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
     name: "Sequelize",
     join(transaction) {
       if (!(transaction instanceof Transaction)) return undefined;
-      return { query: (text, bind) => sequelize.query(text, { bind, transaction, type: QueryTypes.SELECT }) };
+      return {
+        query: (text, bind) => sequelize.query(text, { bind, transaction, type: QueryTypes.SELECT }),
+        pgClient: () => Reflect.get(transaction, "connection"),
+      };
     },
     transaction(client, work) {
       // Sequelize has no option for an existing connection, so this one call gets its own connection manager.

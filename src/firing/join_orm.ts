@@ -22,6 +22,11 @@ export type OrmAccess = { readonly client: unknown } | {
   readonly isOpen?: () => boolean | undefined;
   /** Returns the transaction's mysql2 connection, or a promise of it. MySQL uses this instead of `query`. */
   readonly connection?: () => unknown;
+  /**
+   * Returns the transaction's `pg` client, or a promise of it. The outbox then makes a COMMIT on it reject unless the
+   * whole transaction was stored.
+   */
+  readonly pgClient?: () => unknown;
 };
 
 /** Joins the transaction of a driver, of a built-in ORM, or of the storage's own adapter. */
@@ -36,7 +41,8 @@ export function joinable(trx: unknown, access: OrmAccess): unknown {
   if ("client" in access) return access.client;
   // An adapter may pass its ORM's own method, which would misread a third argument.
   const query: OrmQuery = (text, parameters) => access.query(text, parameters);
-  return new QueryHandle(trx, query, access.rejectsAfterEnd ?? false, access.isOpen, access.connection);
+  const { rejectsAfterEnd = false, isOpen, connection, pgClient } = access;
+  return new QueryHandle(trx, query, rejectsAfterEnd, isOpen, connection, pgClient);
 }
 
 /**
@@ -201,20 +207,21 @@ export function joinKnex(value: unknown): OrmAccess | undefined {
   if (!hasMethods<Knex>(value, "raw", "transactionProvider")) return undefined;
   if (!value.isTransaction) throw notATransaction("Knex", "knex.transaction()");
   const { client } = value;
+  const connection = (): Promise<unknown> => {
+    // Knex still returns the connection, which may serve another request by now.
+    if (value.isCompleted?.()) throw notATransaction("Knex", "knex.transaction()");
+    return client.acquireConnection();
+  };
   return {
     // Never false: a completed Knex transaction may be nested in one that is still open.
     isOpen: () => value.isCompleted?.() === false || undefined,
     // `raw` takes no numbered placeholders, and would pass the rows through the user's `postProcessResponse`.
     async query(text, bindings) {
       const query = { sql: text.replaceAll("?", "\\?"), bindings };
-      const connection = await client.acquireConnection();
-      return (await client.query(connection, query)).response.rows;
+      return (await client.query(await client.acquireConnection(), query)).response.rows;
     },
-    connection() {
-      // Knex still returns the connection, which may serve another request by now.
-      if (value.isCompleted?.()) throw notATransaction("Knex", "knex.transaction()");
-      return client.acquireConnection();
-    },
+    connection,
+    pgClient: connection,
   };
 }
 
@@ -235,10 +242,12 @@ export function joinTypeorm(value: unknown): OrmAccess | undefined {
   if (!isRunner && !TAGS.includes(given?.["@instanceof"])) return undefined;
   const runner = isRunner ? value : given?.queryRunner;
   if (!runner?.isTransactionActive) throw notATransaction("TypeORM", "dataSource.transaction()");
+  const connection = (): unknown => runner.databaseConnection ?? runner.connect();
   return {
     isOpen: () => runner.isTransactionActive,
     query: async (text, parameters) => (await runner.query(text, parameters, true)).records,
-    connection: () => runner.databaseConnection ?? runner.connect(),
+    connection,
+    pgClient: connection,
   };
 }
 

@@ -20,6 +20,8 @@ export class QueryHandle {
   readonly isOpen: (() => boolean | undefined) | undefined;
   /** Returns the transaction's mysql2 connection, or a promise of it. Throws or rejects if the ORM cannot give it. */
   readonly connection: (() => unknown) | undefined;
+  /** Returns the transaction's `pg` client, or a promise of it. Undefined if the ORM hides it. */
+  readonly pgClient: (() => unknown) | undefined;
 
   constructor(
     trx: unknown,
@@ -27,11 +29,13 @@ export class QueryHandle {
     rejectsAfterEnd: boolean,
     isOpen?: () => boolean | undefined,
     connection?: () => unknown,
+    pgClient?: () => unknown,
   ) {
     this.trx = trx;
     this.query = query;
     this.rejectsAfterEnd = rejectsAfterEnd;
     this.isOpen = isOpen;
     this.connection = connection;
+    this.pgClient = pgClient;
   }
 }

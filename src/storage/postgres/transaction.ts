@@ -134,12 +134,18 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     return await scopes.opened(this.joined.savepoint((inner) => scopes.runCallback(() => run(inner))));
   }
 
-  /** Marks the transaction as rollback-only: a statement that fails aborts it, so that its owner cannot commit it. */
+  /**
+   * Marks the transaction as rollback-only. A statement that fails aborts it, and the driver then rejects its COMMIT.
+   * An ORM may take the server's answer to that COMMIT for a success, so there the COMMIT itself is made to fail.
+   */
   async doom(): Promise<void> {
+    const run = runOn(this.#joined, false);
     try {
-      await query(runOn(this.#joined, false), this.#statements.markRollbackOnly, { mark: this.mark(false) });
+      const mark = this.mark(false);
+      if (this.#joined.throughOrm && mark !== null) await run(this.#statements.failAtCommit(mark), []);
+      else await query(run, this.#statements.markRollbackOnly, { mark });
     } catch {
-      // The statement is meant to fail.
+      // The transaction is now aborted, or has ended.
     }
   }
 }

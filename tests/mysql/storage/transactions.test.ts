@@ -1,7 +1,16 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { createPool, type PoolConnection } from "mysql2/promise";
-import { checkOutbox, createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
+import {
+  checkOutbox,
+  createOutbox,
+  deliverPending,
+  event,
+  fire,
+  joinTransaction,
+  pruneEvents,
+  receiver,
+} from "../../../mod.ts";
 import { LockSweeper } from "../../../src/storage/mysql/lock_sweeper.ts";
 import { Connections } from "../../../src/storage/mysql/connection/connections.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
@@ -367,9 +376,7 @@ describe("transactions on MySQL", () => {
               await fault(connection, () => fire(tx, Placed({ n: 1 }), dedupeKey ? { dedupeKey } : {}));
             })
           );
-          // There the application has seen the fire itself fail.
-          if (name === "a caught deadlock") await work;
-          else await assert.rejects(work, /Deadlock|undo|Duplicate|TransactionEndedEarly/);
+          await assert.rejects(work, /Deadlock|undo|Duplicate|ended early/);
           assert.deepEqual(await stored(), NOTHING);
           assert.deepEqual(await db.query("select * from owed_dedupe_keys"), []);
         });
@@ -399,7 +406,7 @@ describe("transactions on MySQL", () => {
 
     it("refuses a join that is queued behind a deadlock", async () => {
       await using outbox = outboxOf();
-      await inTransaction(async (connection) => {
+      const work = inTransaction(async (connection) => {
         await change(connection);
         const deadlock = await prepareDeadlock(connection);
         const [, joined] = await Promise.allSettled([
@@ -408,6 +415,7 @@ describe("transactions on MySQL", () => {
         ]);
         assert.match(String((joined as PromiseRejectedResult).reason), /is not open/);
       });
+      await assert.rejects(work, /Cannot commit/);
       assert.deepEqual(await stored(), NOTHING);
     });
 
@@ -453,11 +461,48 @@ describe("transactions on MySQL", () => {
     });
 
     it("fails the application's later writes after a veto", async () => {
-      await inTransaction(async (connection) => {
+      const work = inTransaction(async (connection) => {
         await change(connection);
         await mysqlStorage(db.pool).join(connection).doom();
         await assert.rejects(change(connection, 2), { errno: 1792 });
       });
+      await assert.rejects(work, /Cannot commit: the transaction was refused/);
+      assert.deepEqual(await stored(), NOTHING);
+    });
+
+    it("fails the application's later writes and its COMMIT after a fire has deadlocked", async () => {
+      await using outbox = outboxOf();
+      const fireOnce = (connection: PoolConnection) =>
+        fire(joinTransaction(outbox, connection), Placed({ n: 1 }), { dedupeKey: "once" });
+      const work = inTransaction(async (connection) => {
+        await connection.query("update accounts set n = n + 1 where id = 1");
+        const hasFired = Promise.withResolvers<void>();
+        const rival = inTransaction(async (other) => {
+          await other.query("insert into ballast values ?", [Array.from({ length: 300 }, (_, n) => [n])]);
+          await fireOnce(other).finally(hasFired.resolve);
+          await other.query("update accounts set n = n + 1 where id = 1");
+          throw new Error("undo");
+        });
+        rivals.push(rival.catch(ignore));
+        await hasFired.promise;
+        await waitForLockWaits(1);
+        await assert.rejects(fireOnce(connection), DEADLOCK);
+        await assert.rejects(change(connection), { errno: 1792 });
+        await assert.rejects(fireOnce(connection), /the joined transaction is not open/);
+      });
+      await assert.rejects(work, /Cannot commit: the transaction was refused/);
+      await Promise.all(rivals);
+      assert.deepEqual(await stored(), NOTHING);
+    });
+
+    it("fails a COMMIT that follows a caught deadlock", async () => {
+      await using outbox = outboxOf();
+      const work = inTransaction(async (connection) => {
+        await change(connection);
+        await fire(joinTransaction(outbox, connection), Placed({ n: 1 }));
+        await assert.rejects((await prepareDeadlock(connection))(), DEADLOCK);
+      });
+      await assert.rejects(work, /Cannot commit: the transaction was refused or ended early/);
       assert.deepEqual(await stored(), NOTHING);
     });
 

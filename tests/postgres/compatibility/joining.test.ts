@@ -191,9 +191,7 @@ function joiningOn(name: string, kind: "pg" | "template" | "sqlite", open: () =>
     }
 
     const accepted = {
-      "begin, fire, begin, write, commit, select 1, commit": [1],
-      "begin, fire, begin, write, rollback, rollback, begin, fire, commit": [2],
-      "begin, fire, begin, write, commit": [1],
+      "begin, fire, write, rollback, rollback, begin, fire, commit": [2],
       "begin, fire, commit, commit": [1],
       "begin, fire, error, fire outside, rollback, fire outside": [2, 3],
       "begin, fire, other begin, other fire, other commit, commit, fire outside": [1, 2, 3],
@@ -224,9 +222,11 @@ function joiningOn(name: string, kind: "pg" | "template" | "sqlite", open: () =>
     const rejected = {
       "begin, fire, other begin, other fire, other commit, fire outside": /joined transaction is open/,
       "begin, savepoint s, fire, rollback to s, fire outside": /joined transaction is open/,
-      "begin, fire, begin, commit, throw": /TransactionEndedEarly/,
-      "begin, fire, begin, commit, error, commit": /TransactionEndedEarly/,
-      "begin, fire, begin, rollback, throw": /^Error: failed on purpose/,
+      "begin, fire, begin, write, commit": /Cannot run "begin" in a joined transaction/,
+      "begin, fire, begin; commit, throw": /TransactionEndedEarly/,
+      "begin, fire, begin; commit, error, commit": /TransactionEndedEarly/,
+      "begin, fire, begin; rollback, throw": /^Error: failed on purpose/,
+      "begin, fire, error, commit": /a statement in it had failed/,
       "begin, fire, commit, error, throw": /^Error: failed on purpose/,
     };
     for (const [script, error] of Object.entries(rejected)) {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { Pool } from "pg";
+import { Client, Pool } from "pg";
 import type { Sql, TransactionSql } from "postgres";
-import { createOutbox, event, fire, TransactionEndedEarly } from "../../../mod.ts";
+import { createOutbox, event, fire, joinTransaction, TransactionEndedEarly } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { thisRuntime } from "../../support/processes.ts";
@@ -36,20 +36,14 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
       }
     });
   const unbalanced = [
-    "begin, fire, begin, rollback, write, commit",
-    "begin, fire, begin, commit, rollback",
-    "begin, fire, start transaction, rollback, begin, write, commit",
     "begin, begin, fire, rollback, write, commit",
     "begin, fire, commit, write, rollback",
     "begin, fire, rollback, commit",
-    "begin, fire, begin, commit, write, commit",
     "begin, fire, begin; commit, write, commit",
-    "begin, fire, begin, commit, begin, fire, commit, commit",
-    "begin, fire, savepoint a, rollback to a, begin, commit, rollback",
-    "begin, fire, commit; begin, fire, begin, rollback, commit",
+    "begin, fire, savepoint a, rollback to a, begin; commit, rollback",
   ];
   for (const script of unbalanced) await assert.rejects(run(script), TransactionEndedEarly, script);
-  await assert.rejects(run("begin, fire, begin, commit, rollback, throw"), { name: "TransactionEndedEarly", cause });
+  await assert.rejects(run("begin, fire, begin; commit, rollback, throw"), { name: "TransactionEndedEarly", cause });
   const balanced = {
     "begin, fire, commit, rollback": 1,
     "begin, fire, rollback, write": 0,
@@ -63,6 +57,58 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
     await run(script);
     assert.equal((await storage.findEvents({})).length - before, events, script);
   }
+});
+
+it("pg: a COMMIT resolves only if the joined transaction was stored whole", async () => {
+  await using place = await freshSchema(url);
+  const storage = postgresStorage(url, { schema: place.schema });
+  await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
+  await storage.migrate();
+  const client = new Client({ connectionString: url, options: "-c client_min_messages=error" });
+  await client.connect();
+  await using _ = { [Symbol.asyncDispose]: () => client.end() };
+  await client.query("create temporary table orders (id int)");
+  const write = () => client.query("insert into orders values (1)");
+  const placeOrder = async (): Promise<void> => {
+    await client.query("begin");
+    await write();
+    await fire(joinTransaction(outbox, client), Happened(null));
+  };
+  const stored = async () => [(await client.query("table orders")).rowCount, (await storage.findEvents({})).length];
+
+  await placeOrder();
+  await assert.rejects(client.query("begin"), /Cannot run "begin" in a joined transaction.*use a savepoint/);
+  await client.query("rollback");
+  assert.deepEqual(await stored(), [0, 0]);
+
+  const commits = [
+    () => client.query("commit"),
+    () => client.query({ text: "/* done */ END" }),
+    () => new Promise((resolve, reject) => client.query("commit", (error) => error ? reject(error) : resolve(null))),
+  ];
+  for (const commit of commits) {
+    await client.query("begin");
+    await write();
+    await client.query("set transaction read only");
+    await assert.rejects(fire(joinTransaction(outbox, client), Happened(null)), /read-only/);
+    await assert.rejects(commit(), /a statement in it had failed/);
+  }
+  assert.deepEqual(await stored(), [0, 0]);
+
+  await placeOrder();
+  await client.query("savepoint a");
+  await assert.rejects(client.query("select 1 / 0"), /division by zero/);
+  await client.query("rollback to a; commit");
+  assert.deepEqual(await stored(), [1, 1]);
+
+  await placeOrder();
+  await client.query("rollback");
+  await write();
+  await assert.rejects(client.query("commit"), TransactionEndedEarly);
+
+  await placeOrder();
+  await client.query("commit");
+  assert.deepEqual(await stored(), [3, 2]);
 });
 
 it("every join of a transaction works until it ends, and none in the connection's next transaction", async () => {

@@ -78,6 +78,13 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "refuses a fire after",
     ],
     ["MySQL: a veto fails later writes", '"start transaction read only"', '"do 0"', "later writes after a veto"],
+    ["MySQL: a veto fails the COMMIT", "    refuseCommit(connection);\n", "", "later writes after a veto"],
+    [
+      "MySQL: a fire's deadlock fails later writes",
+      "void this.#replaceWithReadOnly();",
+      "void 0;",
+      "after a fire has deadlocked",
+    ],
   ]),
   ...mutantsOf("src/storage/mysql/connection/transaction_watch.ts", TRANSACTIONS, [
     [
@@ -85,6 +92,12 @@ export const mysqlTransactionMutants: readonly Mutant[] = [
       "implicitCommit !== undefined && tx.hasWritten",
       "false",
       "commits nothing after",
+    ],
+    [
+      "MySQL: a COMMIT fails after a caught deadlock",
+      "!tx.isEnding && watch.isAutocommitting !== false",
+      "false",
+      "follows a caught deadlock",
     ],
     [
       "MySQL: a reply shows that no transaction is open",

@@ -184,6 +184,14 @@ export const ruleMutants: readonly Mutant[] = [
       "tests/postgres/firing/early_end.test.ts",
     ],
   ]),
+  ...mutantsOf("src/storage/postgres/connection/transaction_watch.ts", "tests/postgres/firing/early_end.test.ts", [
+    ["pg: the COMMIT of an aborted transaction rejects", 'commands[0] === "ROLLBACK"', "false", "stored whole"],
+    ["pg: a COMMIT after an early end rejects", "watch?.takeEarlyEnd()", "false", "stored whole"],
+    ["pg: a nested BEGIN rejects", "!watch?.forgetNestedBegin()", "true", "stored whole"],
+  ]),
+  ...mutantsOf("src/firing/own_database.ts", "tests/postgres/storage/own_database.test.ts", [
+    ["a join on another database is refused", "ours === theirs", "true", "refuses another database"],
+  ]),
   ...mutantsOf("src/firing/open_joins.ts", OUTBOX, [
     [
       "fire(outbox) is refused in an open joined transaction",

@@ -222,6 +222,20 @@ export function ormContract(name: OrmName, options: { prepare?: true } = {}): vo
           await assertStored([]);
         });
 
+        // The PGlite that Drizzle finds here is a dependency of Prisma's, and older than the supported one.
+        for (const cause of isPglite ? [] : ["throws", "sends a statement that fails"]) {
+          it(`rejects the commit after the caught error of an inline receiver that ${cause}`, async () => {
+            const committing = orm.transaction(async (trx) => {
+              handler = cause === "throws" ? fail : async () => await orm.raw(trx, "select * from missing", []);
+              await orm.insert(trx, 1);
+              const tx = joinTransaction(hasAdapter ? outbox : withoutAdapter, trx);
+              await fire(tx, Checked({ id: 1 })).catch(() => {});
+            });
+            await assert.rejects(committing, Error);
+            await assertStored([]);
+          });
+        }
+
         it("refuses the root object and an ended transaction", async () => {
           const target = hasAdapter ? outbox : withoutAdapter;
           await assert.rejects(

@@ -4,8 +4,8 @@ import type { SendOptions } from "../session.ts";
 import { DATABASE_CLOCK, escapedSql, type SqlText } from "../escaped_sql.ts";
 import type { Connections } from "./connections.ts";
 import { type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
-import { DUPLICATE_KEY } from "../drivers/errors.ts";
-import { WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
+import { DEADLOCK, DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
+import { isCommitRefused, refuseCommit, WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
 
 /** A joined transaction ended before a write, which therefore did nothing. */
 export function transactionEnded(what: string): TypeError {
@@ -51,6 +51,7 @@ export class JoinedTransaction {
     const marker = randomBytes(32);
     this.isCurrent = escapedSql`exists (select 1 from ${locks} where digest = ${marker} and slot = ${KEY_SLOT})`;
     const mark = async (joined: DriverConnection): Promise<void> => {
+      if (isCommitRefused(joined)) throw transactionEnded("fire");
       this.#connection = joined;
       this.#owner = ownerOf(joined);
       this.#watched = this.#owner ? new WatchedTransaction() : watchTransaction(joined);
@@ -92,19 +93,34 @@ export class JoinedTransaction {
     const watched = this.#watched!;
     if (watched.isEnding) return Promise.reject(transactionEnded(what));
     watched.hasWritten ||= isWrite;
-    return sendStatement(this.#connection!, this.#connections.finalText(text, this.#connection), toleratedErrno);
+    return this.#sendNow(text, toleratedErrno);
   }
 
   /**
    * Rolls back, and leaves a read-only transaction for the application to end, so that its later writes fail instead of
-   * committing one by one.
+   * committing one by one. Its COMMIT fails too.
    */
   async markRollbackOnly(): Promise<void> {
     if (this.#watched === undefined) await this.ready.catch(() => {});
     if (this.#owner) return await this.#owner.doom();
     if (this.#watched?.isEnding ?? true) return;
-    const statements = ["rollback", "start transaction read only"];
-    await Promise.allSettled(statements.map((text) => sendStatement(this.#connection!, text)));
+    await this.#replaceWithReadOnly();
+  }
+
+  async #replaceWithReadOnly(): Promise<void> {
+    const connection = this.#connection!;
+    const sent = ["rollback", "start transaction read only"].map((text) => sendStatement(connection, text));
+    refuseCommit(connection);
+    await Promise.allSettled(sent);
+  }
+
+  /** A deadlock rolls back the whole transaction, and the application may catch the error without knowing that. */
+  #sendNow(text: string, toleratedErrno?: number): Promise<unknown> {
+    const connection = this.#connection!;
+    return sendStatement(connection, this.#connections.finalText(text, connection), toleratedErrno, (error) => {
+      // If the application has queued its own end, the connection may soon serve someone else.
+      if (errnoOf(error) === DEADLOCK && !this.#owner && !this.#watched!.isOwnerDone) void this.#replaceWithReadOnly();
+    });
   }
 
   /**
@@ -115,8 +131,7 @@ export class JoinedTransaction {
     const insert = escapedSql`
       insert into ${connections.tables.locks} (digest, slot, used_at)
       values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
-    const write = (toleratedErrno?: number): Promise<unknown> =>
-      sendStatement(joined, connections.finalText(insert.text, joined), toleratedErrno);
+    const write = (toleratedErrno?: number): Promise<unknown> => this.#sendNow(insert.text, toleratedErrno);
     // If the storage's database is not known yet, the marker is written twice: now to the selected database, and then
     // to the storage's. If those are the same, the second insert finds a duplicate.
     const findingDatabase = connections.findDatabase(joined);

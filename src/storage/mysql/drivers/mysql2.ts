@@ -158,6 +158,11 @@ export function sendStatement(
   });
 }
 
+/** Whether a reply carries the session's status. Those with rows do not. */
+export function hasStatus(result: unknown): boolean {
+  return (result as Partial<OkPacket> | undefined)?.serverStatus !== undefined;
+}
+
 /** Whether a reply says that no transaction is open. Replies with rows say nothing. */
 export function isOutsideTransaction(result: unknown): boolean {
   const status = (result as Partial<OkPacket> | undefined)?.serverStatus;

@@ -9,8 +9,13 @@
  * sends a statement.
  */
 import type { EventEmitter } from "node:events";
+import { TransactionEndedEarly } from "../../../errors.ts";
 import { isPromise } from "../../../util/realm.ts";
-import { boundariesIn } from "../../connection/boundaries.ts";
+import { boundariesIn, type Boundary } from "../../connection/boundaries.ts";
+import type { QueryHandle } from "../../connection/query_handle.ts";
+import { Uncommitted } from "../drivers/errors.ts";
+import { isIdlePgConnection, isPgConnection } from "../drivers/pg.ts";
+import { checkReplies } from "../drivers/pg_replies.ts";
 import { isPgliteTransaction } from "../drivers/pglite.ts";
 import { checkPgClient, checkQuery, fieldKey } from "../drivers/private_members.ts";
 
@@ -38,6 +43,12 @@ export function watchEnd(handle: unknown): EndWatch | undefined {
   return watchTemplateHandle(handle, new SqlTextWatch(expectedEnds));
 }
 
+/** Watches the `pg` client beneath an ORM's transaction, so that the ORM's own COMMIT reports what went wrong. */
+export async function watchBeneath({ pgClient }: QueryHandle): Promise<void> {
+  const client = await pgClient?.();
+  if (isPgConnection(client) && !isIdlePgConnection(client)) watchPg(client as PgClient);
+}
+
 interface PgClient {
   /** Emits protocol messages. Absent with pg-native. */
   readonly connection?: Partial<EventEmitter>;
@@ -53,10 +64,21 @@ const COPY_OR_DDL = /^(?:COPY|CREATE|ALTER|DROP)\b/;
 /** The latest joined transaction of each connection. */
 const pgWatches = new WeakMap<object, PgWatch>();
 
+/** The connections whose joined transaction has yet to get a COMMIT or ROLLBACK. Unlike a watch, needs no protocol. */
+const uncommitted = new WeakSet<object>();
+
+/** Makes the client's next COMMIT reject if the server answers it with a rollback, or its watch objects. */
+export function checkCommit(client: object): void {
+  const connection = (client as PgClient).connection ?? client;
+  uncommitted.add(connection);
+  checkReplies(client, (first, commands) => replyError(connection, first, commands));
+}
+
 function watchPg(client: PgClient): EndWatch | undefined {
   // A joined client may come from another copy of the driver than the storage's pool.
   checkPgClient(client);
   const { connection } = client;
+  checkCommit(client);
   if (typeof connection?.prependListener !== "function") return undefined;
   const latest = pgWatches.get(connection);
   if (latest?.hasEnded === false) return latest;
@@ -71,6 +93,23 @@ function watchPg(client: PgClient): EndWatch | undefined {
   const watch = new PgWatch(client);
   pgWatches.set(connection, watch);
   return watch;
+}
+
+/** The error for a BEGIN inside a joined transaction, or for a COMMIT that did not store the whole of one. */
+function replyError(connection: object, first: Boundary, commands: readonly unknown[]): Error | undefined {
+  const watch = pgWatches.get(connection);
+  if (!first.ends) {
+    if (commands.length > 1 || !watch?.forgetNestedBegin()) return undefined;
+    return new TypeError(
+      `Cannot run "${first.command}" in a joined transaction: the COMMIT that follows would store a part of the ` +
+        "change; use a savepoint for nested work",
+    );
+  }
+  const wasJoined = uncommitted.delete(connection);
+  if (!/^(?:commit|end|prepare)/i.test(first.command)) return undefined;
+  if (watch?.takeEarlyEnd()) return new TransactionEndedEarly();
+  // ROLLBACK TO SAVEPOINT has the same tag, and may precede the COMMIT in one text.
+  return wasJoined && commands[0] === "ROLLBACK" && !commands.includes("COMMIT") ? new Uncommitted() : undefined;
 }
 
 /**
@@ -103,6 +142,19 @@ class PgWatch implements EndWatch {
 
   get hasNestedCommit(): boolean {
     return this.#outcome === "COMMIT" && this.#depth > 0;
+  }
+
+  /** Whether the last BEGIN came inside the open transaction. It is being refused, so no end will match it. */
+  forgetNestedBegin(): boolean {
+    if (this.hasEnded || this.#depth === 1 || this.#client.release !== this.#checkout) return false;
+    this.#depth--;
+    return true;
+  }
+
+  /** Whether a COMMIT must report that the transaction had ended early. Only one does. */
+  takeEarlyEnd(): boolean {
+    if (!this.endedEarly || this.#isRetired) return false;
+    return this.#isRetired = true;
   }
 
   /** Called when a statement fails, which should have aborted the owner's transaction. */

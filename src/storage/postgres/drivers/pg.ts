@@ -156,7 +156,12 @@ async function execute(on: PgConnection, text: string): Promise<PgResult> {
 }
 
 /** The current checkout of each connection of a storage's pool. */
-const checkouts = new WeakMap<object, { readonly pool: PgPool<unknown> }>();
+const checkouts = new Map<object, { readonly pool: PgPool<unknown> }>();
+
+/** The connections of the storages' pools that are checked out, and whose transaction is aborted. */
+export function abortedPgConnections(): object[] {
+  return [...checkouts.keys()].filter((connection) => statusOf(connection as PgConnection) === "E");
+}
 
 function isFull(pool: PgPool<unknown>): boolean {
   const { idleCount = 0, waitingCount = 0 } = pool as { idleCount?: number; waitingCount?: number };
@@ -207,6 +212,7 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
       checkouts.set(connection, { pool });
     });
     pool.on("release", (_error: unknown, connection: object) => checkouts.delete(connection));
+    pool.on("remove", (connection: object) => checkouts.delete(connection));
   }
   const options = pool.options as Options;
   return {

@@ -92,10 +92,11 @@ export const joiningCases: Cases = {
     const veto = new Error("veto");
     const { outbox } = watched(given, veto);
     let caught: unknown;
-    await given.database.begin(async (client) => {
+    const isConfirmed = await given.database.begin(async (client) => {
       await given.note(client, "undone");
       caught = await rejection(fire(joinTransaction(outbox, client), order()));
-    }).catch(() => {});
+    }).then(() => true, () => false);
+    if (given.dialect !== "sqlite") assert.equal(isConfirmed, false);
     assert.equal(caught, veto);
     await given.nothing();
   },
