@@ -61,6 +61,8 @@ export async function fireInto(
   // Lock before delivery ids are assigned, so that id order matches commit order.
   if (options.serialize) await core.storage.serialize(storageTx, keysOf(rows));
   const { duplicates } = await core.storage.append(storageTx, rows, deliveries, core.clock.now());
+  const checkingDatabase = scope.requireOwnDatabase();
+  if (checkingDatabase) await checkingDatabase;
   if (duplicates.size > 0 && options.onDuplicate !== "ignore") {
     const written = rows.filter((row) => !duplicates.has(row.id)).map((row) => row.id);
     if (written.length > 0) await retract(scope, written);

@@ -1,52 +1,64 @@
-// Detects a transaction that was joined with the outbox of a different database. The event would be stored in the
-// transaction's database, and the outbox, not finding it in its own, would skip the post-commit work. Only outboxes
-// with a name check for this, at the cost of one statement per join.
+// Refuses a transaction that was joined with the outbox of a different database. Its events would be stored in the
+// transaction's database, where this outbox never looks for them.
 import type { Core } from "../core.ts";
+import { otherDatabaseError } from "../storage/connection/other_database.ts";
 import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
-import { withTimeout } from "../util/timeout.ts";
+import { completesWithin } from "../util/timeout.ts";
 import { backendOf } from "./open_joins.ts";
 
 const log = logger(["firing"]);
 
-/** After this long, the outbox's own query may be waiting for the connection that the caller holds. */
-export const WAIT_MS = 1000;
+/** After this long, the outbox's own query may be waiting for the connection that the caller holds, as in a pooler. */
+export const WAIT_MS = 2000;
 
-const databaseIds = new WeakMap<Core, string | undefined>();
+/** What is known about a database that joined transactions were on. */
+interface Verdict {
+  /** As of the last answer. Undefined before the first. */
+  isOwn?: boolean;
+  /** While the outbox's database is being asked: resolves with its answer, or after `WAIT_MS`. */
+  waiting?: Promise<unknown> | undefined;
+}
+
+/** By database id. A restart or a failover changes the id, and so adds an entry. */
+const verdicts = new WeakMap<Core, Map<string, Verdict>>();
 
 /**
- * Checks that a joined transaction is on the outbox's database. If that is not known in time, the fire goes ahead and a
- * mismatch is logged.
- *
- * @throws {TypeError} if it is on another
+ * Returns the error for a joined transaction that is on another database. The outbox asks its own database for its id
+ * only until a transaction has matched it. If no answer comes in time, the last verdict stands, or else there is none.
  */
-export async function requireOwnDatabase(core: Core, joined: StorageTransaction): Promise<void> {
-  const { operations, address } = core.storage;
-  const theirs = await operations.databaseId(backendOf(joined));
-  if (theirs === undefined || theirs === databaseIds.get(core)) return;
-  // Read the outbox's database id again before refusing, since a restart or a failover changes it.
-  const differs = operations.databaseId().then((ours) => {
-    databaseIds.set(core, ours);
-    return ours !== undefined && ours !== theirs;
-  });
-  const verdict = await withTimeout(differs, WAIT_MS, () => undefined, realTimers).catch(() => undefined);
-  if (verdict === true) {
-    throw new TypeError(
-      `Cannot fire in outbox "${core.name}": the joined transaction is not on its database, ${address}; ` +
-        `join it with the outbox of the database that it was opened on`,
-    );
-  }
-  if (verdict === false) return;
-  const reported = withOutboxName(core.name, () =>
-    differs.then(
-      (isForeign) =>
-        isForeign && log.error(
-          "a joined transaction was on another database; its events are stored there, and their on-commit receivers are skipped",
-        ),
-      (error) => log.debug("could not identify the database ({error})", { error: errorType(error) }),
-    ));
-  trackInBackground(core.background, reported);
+export async function findOtherDatabase(core: Core, joined: StorageTransaction): Promise<TypeError | undefined> {
+  // The transaction may have failed or ended, which its own statements report.
+  const id = await core.storage.operations.databaseId(backendOf(joined)).catch(() => undefined);
+  if (id === undefined) return undefined;
+  const verdict = verdictOn(core, id);
+  if (verdict.isOwn) return undefined;
+  await (verdict.waiting ??= compare(core, id, verdict));
+  return verdict.isOwn === false ? otherDatabaseError(core.storage.address) : undefined;
+}
+
+function verdictOn(core: Core, id: string): Verdict {
+  if (!verdicts.has(core)) verdicts.set(core, new Map());
+  const byId = verdicts.get(core)!;
+  if (!byId.has(id)) byId.set(id, {});
+  return byId.get(id)!;
+}
+
+async function compare(core: Core, theirs: string, verdict: Verdict): Promise<void> {
+  let wasLetThrough = false;
+  const answered = withOutboxName(core.name, () =>
+    core.storage.operations.databaseId().then((ours) => {
+      // A proxy may send the outbox's reads to a replica, which cannot say what its primary's id is.
+      verdict.isOwn = ours === undefined || ours === theirs;
+      if (verdict.isOwn || !wasLetThrough) return;
+      log.error(
+        "a joined transaction was on another database; its events are stored there, and later ones are refused",
+      );
+    }, (error) => log.debug("could not identify the database ({error})", { error: errorType(error) })))
+    .finally(() => verdict.waiting = undefined);
+  trackInBackground(core.background, answered);
+  wasLetThrough = !await completesWithin(answered, WAIT_MS, realTimers) && verdict.isOwn === undefined;
 }

@@ -6,7 +6,7 @@ import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
 import { drizzleSession, joinAny } from "./join_orm.ts";
 import { Tracker } from "./tracker.ts";
-import { requireOwnDatabase } from "./own_database.ts";
+import { findOtherDatabase } from "./own_database.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { bindMethods } from "../util/bind_methods.ts";
 
@@ -87,7 +87,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   }
 
   fireIn<R>(given: (scope: TxScope) => Promise<R>, callsBack = true): Promise<R> {
-    const work = this.#joined && this.core.name !== undefined ? this.#inOwnDatabase(given) : given;
+    const work = this.#joined ? this.#inOwnDatabase(given) : given;
     return this.track(async () => {
       this.#requireNoOpenSavepoint("fire in");
       const fire: Fire = { done: undefined, outer: callsBack ? enclosingFire.getStore() : undefined };
@@ -105,9 +105,26 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
 
   #inOwnDatabase<R>(work: (scope: TxScope) => Promise<R>): (scope: TxScope) => Promise<R> {
     return async (scope) => {
-      await (this.#databaseChecked ??= requireOwnDatabase(this.core, this.storageTx));
-      return await withOutboxName(this.core.name, () => work(scope));
+      try {
+        return await withOutboxName(this.core.name, () => work(scope));
+      } finally {
+        // Also after a failure, since the tables that another database lacks are not the real problem.
+        await this.requireOwnDatabase();
+      }
     };
+  }
+
+  /**
+   * Vetoes a joined transaction that is on another database. Call it after writing: the check uses the reply to the
+   * join, and waiting for that first would cost a round trip. Undefined if the outbox opened the transaction.
+   */
+  requireOwnDatabase(): Promise<void> | undefined {
+    if (!this.#joined) return undefined;
+    return this.#databaseChecked ??= findOtherDatabase(this.core, this.storageTx).then(async (refusal) => {
+      if (refusal === undefined) return;
+      await this.markRollbackOnly(refusal);
+      throw refusal;
+    });
   }
 
   // Savepoints nest per connection. Rolling one back would also undo concurrent work of the outer scope or of a sibling

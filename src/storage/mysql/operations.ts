@@ -32,13 +32,14 @@ import type { MysqlSession } from "./session.ts";
 import { clock, escapedSql } from "./escaped_sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
-import { OWN_DATABASE } from "./own_database.ts";
+import { comparableName, OWN_DATABASE } from "./own_database.ts";
 import type { TableLock } from "../contract/waits.ts";
 import { tableLocks } from "./table_locks.ts";
 
 /** Administrative queries and commands on MySQL. */
 export class MysqlOperations extends SqlOperations implements StorageOperations {
   readonly #connections: Connections;
+  readonly #databaseIds = new WeakMap<object, string | undefined>();
   readonly #tables: MysqlTables;
 
   constructor(runner: Runner, connections: Connections) {
@@ -48,11 +49,21 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
   }
 
   /** The server's id and the database's name. Undefined on a read-only server, which may be a replica. */
+  /** Asks each joined connection only once. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
+    const connection = within && MysqlTransaction.of(within).connection;
+    if (connection === undefined) return await this.#readDatabaseId(within);
+    if (this.#connections.hasLent(connection)) return undefined;
+    const id = this.#databaseIds.get(connection) ?? await this.#readDatabaseId(within);
+    this.#databaseIds.set(connection, id);
+    return id;
+  }
+
+  async #readDatabaseId(within: StorageTransaction | undefined): Promise<string | undefined> {
     const session = this.#connections.sessionOf("identify the database", within, "work, short timeout");
     const [database] = await select(session, {
       sql: (columns) => escapedSql`select ${columns} from dual where not (@@read_only or @@innodb_read_only)`,
-      columns: { serverId: text("@@server_uuid"), name: nullable(text(OWN_DATABASE)) },
+      columns: { serverId: text("@@server_uuid"), name: nullable(text(comparableName(OWN_DATABASE))) },
     });
     return database && `${database.serverId} ${database.name ?? ""}`;
   }

@@ -9,6 +9,16 @@ const QUALIFIER = "/*own.*/";
 /** The name of the storage's database, as an expression. */
 export const OWN_DATABASE: SqlText = raw("/*own*/database()");
 
+/** A database's name as the server compares it. */
+export function comparableName(name: SqlText): SqlText {
+  return escapedSql`cast(if(@@lower_case_table_names, lower(${name}), ${name}) as binary)`;
+}
+
+/** The condition that the session has selected the storage's database. */
+export const IS_OWN_DATABASE_SELECTED: SqlText = escapedSql`${comparableName(raw("database()"))} <=> ${
+  comparableName(OWN_DATABASE)
+}`;
+
 /** A table in the storage's database. The name must need no escaping. */
 export function ownTable(name: string): SqlText {
   return raw(`${QUALIFIER}\`${name}\``);

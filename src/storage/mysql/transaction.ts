@@ -118,6 +118,11 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     return this.#client = guarded.promise() as Tx;
   }
 
+  /** Undefined until a joined ORM has revealed it. */
+  get connection(): DriverConnection | undefined {
+    return this.#transaction.connection;
+  }
+
   get isJoined(): boolean {
     return this.#transaction instanceof JoinedTransaction;
   }

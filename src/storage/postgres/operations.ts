@@ -69,11 +69,13 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   }
 
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
-    const run: Run = within === undefined
-      ? (...args) => this.#connections.onRelayPool("identify the database", ...args)
-      : runOn(asPostgres(within).joined, this.#connections.prepare);
+    if (within !== undefined) {
+      const tx = asPostgres(within);
+      return this.#connections.hasLent(tx.joined) ? undefined : await tx.databaseId(this.#connections.prepare);
+    }
+    const run: Run = (...args) => this.#connections.onRelayPool("identify the database", ...args);
     const [database] = await query(run, this.#statements.databaseId, {});
-    return database?.id;
+    return database?.id ?? undefined;
   }
 
   /** TRUNCATE would be slower on a test's few rows, and would wait for every transaction that has read a table. */

@@ -71,12 +71,21 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     if (!this.#mark.isSet) {
       this.#mark.isSet = !this.#joined.marksEachUse;
       const { token, transaction } = this.#mark;
-      query(runOn(this.joined, prepare), this.#statements.markJoined, { mark: token })
-        .then(([row]) => transaction.id ??= row?.transactionId ?? undefined)
+      transaction.databaseId = query(runOn(this.joined, prepare), this.#statements.markJoined, { mark: token })
+        .then(([row]) => {
+          transaction.id ??= row?.transactionId ?? undefined;
+          return row?.databaseId ?? undefined;
+        })
         // If this fails, so does the next statement.
-        .catch(() => {});
+        .catch(() => undefined);
     }
     return this.#mark.token;
+  }
+
+  /** The id of a joined transaction's database, which the mark's statement returns. */
+  async databaseId(prepare: Prepare): Promise<string | undefined> {
+    if (this.#mark?.transaction.databaseId === undefined) this.mark(prepare);
+    return await this.#mark?.transaction.databaseId;
   }
 
   get id(): string | undefined {
@@ -159,7 +168,7 @@ export interface JoinedMark {
   readonly token: string;
   readonly watch: EndWatch | undefined;
   /** Filled in by the statement that sets the mark, and shared with savepoints. */
-  readonly transaction: { id?: string | undefined };
+  readonly transaction: { id?: string | undefined; databaseId?: Promise<string | undefined> };
   /** Whether the statement that stores the token has been sent, and need not be repeated. */
   isSet: boolean;
 }

@@ -19,6 +19,7 @@ import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
 import type { Storage, StorageTransaction } from "../contract/storage.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row } from "./drivers/client.ts";
+import { SqliteTransaction } from "./transaction.ts";
 import type { SqliteRunner } from "./runner.ts";
 import { SqliteTransaction } from "./transaction.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
@@ -55,12 +56,14 @@ export class SqliteOperations extends SqlOperations implements StorageOperations
     await this.#database.write(tables.map((table) => ({ sql: `delete from "${table}"`, args: [] })));
   }
 
-  /** The path of a local file. */
+  /** The path of a local file, which is empty for a database in memory. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
+    // A synchronous driver compares the files when it joins.
+    if (within !== undefined && SqliteTransaction.of(within).isSynchronous) return undefined;
     const location = await this.#database.locate();
     // The path on a server says nothing about which server it is.
-    if (location.kind !== "file") return undefined;
-    if (within === undefined) return location.path;
+    if (location.kind === "remote") return undefined;
+    if (within === undefined) return location.kind === "file" ? location.path : "";
     const [rows] = await this.#runner.inside(within, (tx) => tx.run([{ sql: "pragma database_list", args: [] }]));
     return String(rows![0]!.file);
   }

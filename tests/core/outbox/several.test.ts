@@ -119,7 +119,7 @@ describe("an outbox's name", () => {
   });
 });
 
-describe("a named outbox on SQLite", () => {
+describe("an outbox on a SQLite file", () => {
   it("refuses a transaction on another file", async () => {
     await using cleanup = new AsyncDisposableStack();
     const shard = (): Shard => {

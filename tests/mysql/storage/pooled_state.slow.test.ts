@@ -57,6 +57,9 @@ function fireJoined(outbox: Outbox, pool: Pool, afterJoin = "do 0"): Promise<unk
       await connection.query(afterJoin);
       await fire(tx, Billed({ n: 0 }), { dedupeKey: crypto.randomUUID(), serialize: true });
       await connection.commit();
+    } catch (error) {
+      await connection.rollback();
+      throw error;
     } finally {
       connection.release();
     }
@@ -139,14 +142,14 @@ describe("a pooled MySQL connection", () => {
     assert.deepEqual([await countIn(own, "owed_events"), await countIn(neighbour, "owed_events")], [2, 0]);
   });
 
-  it("fires into the outbox of a joined connection that was opened on another database", async () => {
+  it("refuses a joined connection that was opened on another database", async () => {
     await using cleanup = new AsyncDisposableStack();
     const [{ own, outbox }, other] = [await migrated(cleanup), await migrated(cleanup)];
-    await fireJoined(outbox, other.pool);
-    assert.deepEqual([await countIn(own, "owed_events"), await countIn(other.own, "owed_events")], [0, 1]);
+    await assert.rejects(fireJoined(outbox, other.pool), /not on the outbox's database/);
+    assert.deepEqual([await countIn(own, "owed_events"), await countIn(other.own, "owed_events")], [0, 0]);
   });
 
-  it("fires into the outbox that a wrapper of the promise pool selects", async () => {
+  it("refuses a join after a wrapper of the promise pool has selected another database", async () => {
     await using cleanup = new AsyncDisposableStack();
     const [{ own: configured, pool, outbox }, { own: selected }] = [await migrated(cleanup), await migrated(cleanup)];
     const original = pool.getConnection.bind(pool);
@@ -155,8 +158,8 @@ describe("a pooled MySQL connection", () => {
       await connection.query(`use ${selected.name}`);
       return connection;
     };
-    await fireJoined(outbox, pool);
-    assert.deepEqual([await countIn(configured, "owed_events"), await countIn(selected, "owed_events")], [0, 1]);
+    await assert.rejects(fireJoined(outbox, pool), /not on the outbox's database/);
+    assert.deepEqual([await countIn(configured, "owed_events"), await countIn(selected, "owed_events")], [0, 0]);
   });
 
   for (const [name, hook, selects] of HOOKS) {

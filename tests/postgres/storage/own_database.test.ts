@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { Pool, type PoolClient } from "pg";
 import postgres from "postgres4";
 import { createOutbox, event, fire, joinTransaction, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
@@ -7,12 +8,38 @@ import { assertJoinsOwnDatabase, type Shard } from "../../suite/outbox/own_datab
 import { freshDatabase } from "../../support/databases.ts";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres, startStandby } from "../../support/postgres_server.ts";
+import { waitFor } from "../../support/wait_for.ts";
+
+function onPgPool(url: string, cleanup: AsyncDisposableStack, wrap: (client: PoolClient) => unknown): Shard {
+  const pool = cleanup.adopt(new Pool({ connectionString: url, max: 1 }), (pool) => pool.end());
+  return {
+    storage: postgresStorage(pool),
+    async begin(work) {
+      const client = await pool.connect();
+      try {
+        await client.query("begin");
+        await work(wrap(client));
+        await client.query("commit");
+      } catch (error) {
+        await client.query("rollback");
+        throw error;
+      } finally {
+        client.release();
+      }
+    },
+  };
+}
 
 const SETUPS: Record<string, (url: string, cleanup: AsyncDisposableStack) => Shard> = {
   "postgres.js 4, whose only connection the caller holds": (url, cleanup) => {
     const sql = cleanup.adopt(postgres(url, { max: 1, onnotice: () => {} }), (sql) => sql.end());
     return { storage: postgresStorage(sql), begin: (work) => sql.begin(work) };
   },
+  "pg, whose only connection the caller holds": (url, cleanup) => onPgPool(url, cleanup, (client) => client),
+  "an ORM that holds the only connection of a pg pool": (url, cleanup) =>
+    onPgPool(url, cleanup, (client) => ({
+      $queryRawUnsafe: async (text: string, ...values: string[]) => (await client.query(text, values)).rows,
+    })),
   "an ORM that runs the statements itself, on a pool that the storage does not share": (url, cleanup) => {
     const sql = cleanup.adopt(postgres(url), (sql) => sql.end());
     const asPrisma = (trx: postgres.TransactionSql) => ({
@@ -22,7 +49,7 @@ const SETUPS: Record<string, (url: string, cleanup: AsyncDisposableStack) => Sha
   },
 };
 
-describe("a named outbox refuses another database's transaction", () => {
+describe("an outbox refuses another database's transaction", () => {
   for (const [name, open] of Object.entries(SETUPS)) {
     it(name, async () => {
       await using cleanup = new AsyncDisposableStack();
@@ -32,11 +59,11 @@ describe("a named outbox refuses another database's transaction", () => {
   }
 });
 
-it("a named outbox accepts its primary's transaction after a restart, and when its own reads go to a standby", async () => {
+it("an outbox accepts its primary's transaction after a restart, and when its own reads go to a standby", async () => {
   await using primary = await startPostgres(availablePostgresVersion(15), "replicated");
   const Placed = event("order.placed");
   const open = (url: string) =>
-    createOutbox({ name: "eu", storage: postgresStorage(url), receivers: [receiver(Placed, "mail", () => {})] });
+    createOutbox({ storage: postgresStorage(url), receivers: [receiver(Placed, "mail", () => {})] });
   await using direct = open(primary.url);
   await direct.storage.migrate();
   const place = async (outbox: typeof direct): Promise<unknown> => {
@@ -56,4 +83,20 @@ it("a named outbox accepts its primary's transaction after a restart, and when i
   await using standby = await startStandby(primary);
   await using proxied = open(standby.url);
   assert.equal(await place(proxied), 3);
+});
+
+it("an outbox asks its own database once, however many transactions it joins", async () => {
+  await using database = await freshDatabase();
+  await using cleanup = new AsyncDisposableStack();
+  let lookups = 0;
+  const debug = (_connection: number, text: string) => void (lookups += Number(text.includes("postmaster")));
+  const own = cleanup.adopt(postgres(database.url, { debug, onnotice: () => {} }), (sql) => sql.end());
+  const sql = cleanup.adopt(postgres(database.url), (sql) => sql.end());
+  const Placed = event("order.placed");
+  await using outbox = createOutbox({ storage: postgresStorage(own), receivers: [receiver(Placed, "mail", () => {})] });
+  await outbox.storage.migrate();
+  const place = () => sql.begin((trx) => fire(joinTransaction(outbox, trx), Placed({})));
+  for (let round = 0; round < 3; round++) await Promise.all([place(), place()]);
+  await waitFor(() => lookups > 0, { what: "the lookup" });
+  assert.equal(lookups, 1);
 });

@@ -231,7 +231,10 @@ export function ormContract(name: OrmName, options: { prepare?: true } = {}): vo
               const tx = joinTransaction(hasAdapter ? outbox : withoutAdapter, trx);
               await fire(tx, Checked({ id: 1 })).catch(() => {});
             });
-            await assert.rejects(committing, Error);
+            await assert.rejects(
+              committing,
+              saying(/was refused|had failed|rolled back|aborted|missing|closed|read.only/i),
+            );
             await assertStored([]);
           });
         }

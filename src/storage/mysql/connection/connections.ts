@@ -21,6 +21,7 @@ import {
   type DriverConnection,
   hasPromiseWrapper,
   idleCount,
+  innerPoolOf,
   isAutocommitting,
   isOutsideTransaction,
   sendStatement,
@@ -146,20 +147,20 @@ export class Connections {
     return this.#pools.isFilledBy(connection);
   }
 
-  /**
-   * The text to send for one of this library's statements, so that neither a `USE` nor `sql_select_limit` affects it.
-   *
-   * @param joined the application's connection, if the statement runs in a joined transaction
-   */
-  finalText(text: string, joined?: DriverConnection): string {
+  /** Whether this connection is from the work pool. */
+  hasLent(connection: DriverConnection): boolean {
+    return connection.config.pool === innerPoolOf(this.#pools.work);
+  }
+
+  /** The text to send for one of our statements, so that neither a `USE` nor `sql_select_limit` affects it. */
+  finalText(text: string): string {
     const database = this.#ownDatabase;
-    if (database === undefined || joined && this.#mayUseOtherDatabase(joined)) return withAllRows(text);
-    return withAllRows(inDatabase(text, database));
+    return withAllRows(database === undefined ? text : inDatabase(text, database));
   }
 
   /** Finds the storage's database if a join needs it first. Returns undefined if there is nothing to wait for. */
   findDatabase(joined: DriverConnection): Promise<void> | undefined {
-    if (!this.#isDatabaseUnknown || this.#mayUseOtherDatabase(joined)) return undefined;
+    if (!this.#isDatabaseUnknown) return undefined;
     if (!this.fillsPool(joined)) {
       return this.#checkOutUsable("work", (connection) => Promise.resolve(connection.release?.()));
     }
@@ -258,8 +259,7 @@ export class Connections {
     if (this.#verified[origin]) return;
     const isOwnPool = origin === "own";
     const wasUnknown = this.#isDatabaseUnknown;
-    const joined = isOwnPool ? undefined : connection;
-    const session = sessionOver((text) => sendStatement(connection, this.finalText(text, joined)));
+    const session = sessionOver((text) => sendStatement(connection, this.finalText(text)));
     const setup = await readSetup(session, this.tables);
     if (isOwnPool && wasUnknown && setup.database !== StartingDatabase.of(this.#pools.work).configured) {
       throw new LeftoverState(
@@ -331,9 +331,9 @@ export class Connections {
 
   /**
    * Whether a joined connection was opened on another database, or came through a wrapper that may have selected one.
-   * It then uses the outbox there, as on other backends.
+   * Unlike after a stray `USE`, the application may then expect the outbox that is there.
    */
-  #mayUseOtherDatabase({ config }: DriverConnection): boolean {
+  mayUseOtherDatabase({ config }: DriverConnection): boolean {
     if (hasPromiseWrapper(this.#source)) return true;
     const { work } = this.#pools;
     const { database } = config.pool?.config.connectionConfig ?? config;

@@ -1,9 +1,11 @@
 import { randomBytes } from "node:crypto";
+import { otherDatabaseError } from "../../connection/other_database.ts";
+import { IS_OWN_DATABASE_SELECTED } from "../own_database.ts";
 import { KEY_SLOT } from "../statements/fragments/events.ts";
 import type { SendOptions } from "../session.ts";
-import { DATABASE_CLOCK, escapedSql, type SqlText } from "../escaped_sql.ts";
+import { DATABASE_CLOCK, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
 import type { Connections } from "./connections.ts";
-import { type DriverConnection, sendStatement } from "../drivers/mysql2.ts";
+import { type DriverConnection, type OkPacket, sendStatement } from "../drivers/mysql2.ts";
 import { DEADLOCK, DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
 import { isCommitRefused, refuseCommit, WatchedTransaction, watchTransaction } from "./transaction_watch.ts";
 
@@ -66,6 +68,11 @@ export class JoinedTransaction {
     return !this.#hasFailed && (this.#owner?.isOpen ?? !this.#watched?.hasEnded);
   }
 
+  /** Known once the ORM has revealed it. */
+  get connection(): DriverConnection | undefined {
+    return this.#connection;
+  }
+
   /** The connection, until the application gives it up. */
   get held(): DriverConnection | undefined {
     return this.#watched?.checkout.isOver ? undefined : this.#connection;
@@ -117,10 +124,16 @@ export class JoinedTransaction {
   /** A deadlock rolls back the whole transaction, and the application may catch the error without knowing that. */
   #sendNow(text: string, toleratedErrno?: number): Promise<unknown> {
     const connection = this.#connection!;
-    return sendStatement(connection, this.#connections.finalText(text, connection), toleratedErrno, (error) => {
+    return sendStatement(connection, this.#connections.finalText(text), toleratedErrno, (error) => {
       // If the application has queued its own end, the connection may soon serve someone else.
       if (errnoOf(error) === DEADLOCK && !this.#owner && !this.#watched!.isOwnerDone) void this.#replaceWithReadOnly();
     });
+  }
+
+  async #hasSelectedOther(): Promise<boolean> {
+    if (this.#watched!.isEnding) return false;
+    const asking = this.#sendNow(escapedSql`select 1 from dual where ${IS_OWN_DATABASE_SELECTED}`.text);
+    return await asking.then((rows) => (rows as unknown[]).length === 0, () => false);
   }
 
   /**
@@ -128,17 +141,28 @@ export class JoinedTransaction {
    */
   async #writeMarker(joined: DriverConnection, marker: Uint8Array): Promise<void> {
     const connections = this.#connections;
-    const insert = escapedSql`
-      insert into ${connections.tables.locks} (digest, slot, used_at)
-      values (${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK})`;
-    const write = (toleratedErrno?: number): Promise<unknown> => this.#sendNow(insert.text, toleratedErrno);
+    const write = async (toleratedErrno?: number): Promise<void> => {
+      const mustBeSelected = connections.mayUseOtherDatabase(joined);
+      const insert = escapedSql`
+        insert into ${connections.tables.locks} (digest, slot, used_at)
+        select ${marker}, ${KEY_SLOT}, ${DATABASE_CLOCK}
+        from dual
+        where ${mustBeSelected ? IS_OWN_DATABASE_SELECTED : raw("true")}`;
+      const reply = await this.#sendNow(insert.text, toleratedErrno).catch(async (error) => {
+        // Another server may not have the storage's database at all.
+        throw mustBeSelected && await this.#hasSelectedOther() ? otherDatabaseError(connections.address) : error;
+      });
+      if ((reply as OkPacket | null)?.affectedRows === 0) throw otherDatabaseError(connections.address);
+    };
     // If the storage's database is not known yet, the marker is written twice: now to the selected database, and then
     // to the storage's. If those are the same, the second insert finds a duplicate.
     const findingDatabase = connections.findDatabase(joined);
     if (findingDatabase) write().catch(() => {});
     const results = await Promise.allSettled([
       connections.verify(joined, "joined"),
-      findingDatabase ? findingDatabase.then(() => this.#watched!.isEnding || write(DUPLICATE_KEY)) : write(),
+      findingDatabase
+        ? findingDatabase.then(() => this.#watched!.isEnding ? undefined : write(DUPLICATE_KEY))
+        : write(),
     ]);
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }

@@ -11,11 +11,22 @@ import { logger } from "../../../util/log.ts";
 import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../connection/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
-import type { Begun, Client, FirstStatement, Parameter, Row, Run, Session, Statement } from "../drivers/client.ts";
+import type {
+  Begun,
+  Client,
+  FirstStatement,
+  Joined,
+  Parameter,
+  Row,
+  Run,
+  Session,
+  Statement,
+} from "../drivers/client.ts";
 import {
   adaptClient,
   configureClient,
   type Factory,
+  isConnectionOf,
   type KnownClient,
   rejectNeonHttp,
   type Source,
@@ -171,6 +182,11 @@ export class Connections<Tx> {
   /** The same for all storages that share the work pool. */
   get identity(): object {
     return this.#factory === null ? this.#source : this;
+  }
+
+  /** Whether a joined transaction is known to be on a connection of the application's shared client. */
+  hasLent(joined: Joined<unknown>): boolean {
+    return isConnectionOf(this.#source, joined);
   }
 
   /** Whether a new transaction has to wait for one of ours to end. */

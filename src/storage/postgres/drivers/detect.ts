@@ -4,7 +4,16 @@ import { QueryHandle } from "../../connection/query_handle.ts";
 import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql } from "./bun_sql.ts";
 import type { Client, Joined, Setup } from "./client.ts";
 import { joinOrm } from "./orm.ts";
-import { adaptPg, configurePg, isIdlePgConnection, isPgConnection, isPgPool, joinPg, type PgPool } from "./pg.ts";
+import {
+  adaptPg,
+  configurePg,
+  isConnectionOfPool,
+  isIdlePgConnection,
+  isPgConnection,
+  isPgPool,
+  joinPg,
+  type PgPool,
+} from "./pg.ts";
 import { adaptPglite, isPglite, isPgliteTransaction, joinPglite, type PgliteClient } from "./pglite.ts";
 import {
   adaptPostgresJs,
@@ -51,6 +60,16 @@ export function configureClient(client: unknown, setup: Setup): void {
   if (isBunSql(client)) configureBunSql(client, setup);
   else if (isPostgresJsClient(client)) configurePostgresJs(client as unknown as PostgresJsClient<never>, setup);
   else if (isPgPool(client)) configurePg(client as unknown as PgPool<never>, setup.startup, setup.limitsLockWaits);
+}
+
+/** Whether a joined transaction is known to be on one of this client's connections. Sends nothing. */
+export function isConnectionOf(client: unknown, joined: Joined<unknown>): boolean {
+  if (isPgPool(client)) return isConnectionOfPool(client, joined);
+  // PGlite's only connection cannot be asked during a transaction.
+  if (isPglite(client)) return (client as { isInTransaction?(): boolean }).isInTransaction?.() !== false;
+  // postgres.js and Bun.sql create this helper for each client, and put it on that client's transactions.
+  const { json } = client as { readonly json?: unknown };
+  return json !== undefined && json === (joined.handle as { readonly json?: unknown }).json;
 }
 
 /**

@@ -168,6 +168,13 @@ function isFull(pool: PgPool<unknown>): boolean {
   return pool.totalCount - idleCount + waitingCount >= Number((pool.options as Options).max ?? 10);
 }
 
+/** Whether a transaction is on a connection of this pool. Beneath an ORM, only a pool of one can tell. */
+export function isConnectionOfPool(pool: PgPool<unknown>, { handle, throughOrm }: Joined<unknown>): boolean {
+  if (!throughOrm) return checkouts.get(handle as object)?.pool === pool;
+  if (Number((pool.options as Options).max) !== 1) return false;
+  return [...checkouts].some(([held, checkout]) => checkout.pool === pool && !isIdlePgConnection(held as PgConnection));
+}
+
 /** Adapts an open `pg` transaction. */
 export function joinPg<Tx>(handle: Tx, depth = 0): Joined<Tx> {
   const on = handle as PgConnection;

@@ -39,6 +39,15 @@ const DEDUPE_KEYS: parameter.Type<readonly Pick<NewEvent, "id" | "name" | "dedup
   events.map(({ id, name, dedupeKey }) => ({ id, name, dedupe_key: dedupeKey }))
 );
 
+/**
+ * Identifies the database, to tell whether a transaction is on the outbox's. It uses the server's start time, because a
+ * copy of the server shares every stored identifier. Null on a standby.
+ */
+const DATABASE_ID = nullable(text(`
+  case when not pg_is_in_recovery() then
+    current_database()::text || ' ' || extract(epoch from pg_postmaster_start_time())::text
+  end`));
+
 /** Builds the statements for firing. `owed` is the schema's quoted name. */
 export function fireStatements(owed: string) {
   return {
@@ -163,6 +172,7 @@ export function fireStatements(owed: string) {
       columns: ({ mark }) => ({
         // A standby cannot assign transaction ids.
         transactionId: nullable(text("case when not pg_is_in_recovery() then pg_current_xact_id() end")),
+        databaseId: DATABASE_ID,
         newMark: nullable(
           text(`case when not ${isInMarkedTransaction(mark)} then set_config('owed.joined', ${mark}, true) end`),
         ),
@@ -187,14 +197,11 @@ export function fireStatements(owed: string) {
       columns: { id: text("listed.id") },
     }),
 
-    /**
-     * Identifies the database, to tell whether a transaction is on the outbox's. It uses the server's start time,
-     * because a copy of the server shares every stored identifier. Returns no row on a standby.
-     */
+    /** Identifies the storage's database, for comparison with the result of `markJoined`. */
     databaseId: statement({
       name: "database_id",
-      sql: (_, columns) => `select ${columns} where not pg_is_in_recovery()`,
-      columns: { id: text("current_database()::text || ' ' || extract(epoch from pg_postmaster_start_time())::text") },
+      sql: (_, columns) => `select ${columns}`,
+      columns: { id: DATABASE_ID },
     }),
   };
 }
