@@ -214,7 +214,8 @@ export const pruneStepCases: Cases = {
       calls.push(arm);
       return Promise.resolve({ ...NOTHING, next: null });
     };
-    const operations = Object.assign(Object.create(given.storage.operations), { prune });
+    const pruneCancellations = () => Promise.resolve(void calls.push("cancellations"));
+    const operations = Object.assign(Object.create(given.storage.operations), { prune, pruneCancellations });
     await pruneEvents(given.outbox([], { storage: given.changed({ operations }) }));
     const targets = {
       ...given.storage.targets!,
@@ -224,7 +225,7 @@ export const pruneStepCases: Cases = {
       },
     };
     await pruneEvents(given.outbox([], { storage: given.changed({ targets }) }));
-    assert.deepEqual(calls, ["succeeded", "settled", "ordinary", "own", "targets"]);
+    assert.deepEqual(calls, ["succeeded", "settled", "ordinary", "own", "cancellations", "targets"]);
   },
 
   "an aborted prune rejects although none has work": async (given) => {
