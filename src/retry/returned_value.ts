@@ -17,7 +17,8 @@ const MAX_DEPTH = 4;
 /** What SDKs put beside `error`. Any other field suggests a database row. */
 const RESULT_FIELDS = /^(?:error|data|message|code|status|statusCode|statusText|count|headers|request|response)$/;
 /** A column that identifies a database row, unlike the id of a request in an API's answer. */
-const ID_COLUMN = /^(?!request|trace|correlation)(?:id|.*_id|.+Id)$/;
+const ID_COLUMN = /^(?!request|trace|correlation)(?:id|uuid|.*_id|.*I[dD])$/;
+const TIMESTAMP_COLUMN = /^(?:created|updated)_?at$/i;
 
 /** Stands for a failure that was returned as something other than an error. */
 class ReturnedFailure extends Error {
@@ -105,10 +106,17 @@ function isFailedResult(value: Returned): boolean {
   if (value.status === "rejected" && Object(value.reason) === value.reason) return Object.keys(value).length === 2;
   // No database returns an `Error` in a column.
   if (isError(value.error)) return true;
-  if (value.ok === false || value.success === false) return !Object.keys(value).some((key) => ID_COLUMN.test(key));
+  if (value.ok === false || value.success === false) return !isRow(value);
   // Resend and Supabase
   return Object.hasOwn(value, "error") && Boolean(value.error) && value.error.length !== 0 && value.data == null &&
     Object.keys(value).every((key) => RESULT_FIELDS.test(key));
+}
+
+function isRow(value: Returned): boolean {
+  // The models of Sequelize and Mongoose keep their columns behind getters.
+  if (hasMethods(value, "save")) return true;
+  // A failed call may have an empty field for the id of what it would have created.
+  return Object.keys(value).some((key) => (ID_COLUMN.test(key) || TIMESTAMP_COLUMN.test(key)) && value[key] != null);
 }
 
 function reasonIn(result: Returned): unknown {

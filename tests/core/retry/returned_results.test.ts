@@ -53,6 +53,7 @@ const FAILED_RESULTS: Record<string, (reason: unknown) => unknown> = {
   "Result of effect 4.2": (failure) => ({ _tag: "Failure", failure }),
   "Promise.allSettled": (reason) => [{ status: "fulfilled", value: 1 }, { status: "rejected", reason }],
   "{ ok: false }": (error) => ({ ok: false, error, requestId: "r1" }),
+  "{ success: false } without the id that it would have had": (error) => ({ success: false, messageId: null, error }),
   "{ error }": (error) => ({ error }),
 };
 
@@ -157,6 +158,11 @@ describe("a returned success", () => {
       { data: { total: 1 }, error: { message: "a stored error" } },
       { order_id: 1, success: false, error: "declined" },
       { orderId: 1, ok: false },
+      { ID: 1, ok: false },
+      { uuid: "0a1b", success: false },
+      { email: "ada@example.com", success: false, created_at: new Date() },
+      // As from Sequelize, whose columns are on the prototype.
+      Object.assign(Object.create({ id: 1, success: false, save: nothing }), { dataValues: { id: 1, success: false } }),
       { status: 500, headers: {}, body: "a logged request" },
       { status: "rejected", reason: "out of stock" },
       Object.assign([{ error: "the only column" }], { command: "UPDATE" }),
