@@ -7,6 +7,7 @@ import type { Instant } from "../util/instant.ts";
 import { deliveryRow, type Due, DUE_NOW, dueOf, targetsOf } from "./deliveries.ts";
 import { InlineContext } from "./inline_context.ts";
 import { ownTransaction } from "./own_transaction.ts";
+import { keyOf } from "./prepare.ts";
 
 const ROLLED_BACK = new Error("dry run rolled back");
 
@@ -20,6 +21,9 @@ interface StoredDeliveryOptions {
 /**
  * Builds a receiver's deliveries for a stored event. Delays count from `firedAt`; without it, `due` is ignored. The
  * receiver's `targets` and `due` functions run in a transaction of their own, which a dry run rolls back.
+ *
+ * If the event was stored before its declaration had a key, an ordered receiver's deliveries are ordered by the key
+ * that it would have today. The event's row keeps none, because its other deliveries are ordered without one.
  */
 export async function deliveriesOfStored(
   core: Core,
@@ -31,9 +35,15 @@ export async function deliveriesOfStored(
   const callsDue = firedAt !== undefined && typeof policy.due === "function";
   let due: Due = typeof policy.due === "number" ? { dueAt: null, dueInMs: policy.due } : DUE_NOW;
   let targets: Iterable<string> = given ?? [""];
-  // Decode only if `due` or `targets` needs the payload. Otherwise a decoding error surfaces at delivery.
-  if (callsDue || (given === undefined && policy.targets !== undefined)) {
-    const decoded = await isolate(decodePayload, core.registry.events.get(event.name)!, event.payload, event.version);
+  const definition = core.registry.events.get(event.name);
+  const callsBack = callsDue || (given === undefined && policy.targets !== undefined);
+  const lacksKey = policy.ordered && event.key === null && definition?.key !== undefined;
+  // Decode only if `due`, `targets` or `key` needs the payload. Otherwise a decoding error surfaces at delivery.
+  const decoded = callsBack || lacksKey
+    ? await isolate(decodePayload, definition!, event.payload, event.version)
+    : undefined;
+  const key = lacksKey ? keyOf(definition, decoded) : event.key;
+  if (callsBack) {
     const row = { ...event, dedupeKey: null, suppressedReason: null, retentionSeconds: null, deleteWhen: null };
     await ownTransaction(core, async (scope) => {
       const context = new InlineContext(core, row, receiver.key, scope);
@@ -45,7 +55,7 @@ export async function deliveriesOfStored(
     });
   }
   const at = firedAt === undefined ? DUE_NOW : countedFrom(firedAt, due);
-  return Array.from(targets, (target) => deliveryRow(core, event, receiver, target, at));
+  return Array.from(targets, (target) => deliveryRow(core, { id: event.id, key }, receiver, target, at));
 }
 
 /** Turns a delay into the instant at which it ends. */

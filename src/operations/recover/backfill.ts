@@ -78,7 +78,7 @@ const log = logger(["firing"]);
  * @param receiverKey the key of a durable receiver
  * @throws {RangeError} for an unregistered receiver, an event that it does not listen to, or a value out of range
  * @throws {TypeError} for an invalid option, or with `keepSettled: false` unless `allowRepeats` is set
- * @throws {Error} naming the event for which `targets` or `due` failed; all earlier events are backfilled
+ * @throws {Error} naming the event for which `targets`, `due` or `key` failed; all earlier events are backfilled
  * @throws the signal's reason when it aborts, or the database's error if a query fails
  *
  * @example Give a new receiver this year's orders
@@ -223,14 +223,16 @@ class BackfillRun {
         // resuming after either would otherwise stop at the other, forever.
         if (start.mayHavePassed?.(header)) {
           bypassThrottle(() => {
-            log.warn("backfill skips event {id}: its targets or due time failed, and it precedes the cursor", { id });
+            log.warn("backfill skips event {id}: its targets, due time or key failed, and it precedes the cursor", {
+              id,
+            });
           });
           continue;
         }
         // Committing the earlier events makes it safe to resume after this one.
         await this.#commit(batch);
         const advice = `fix the cause and run the backfill again, or skip the event by resuming after ${cursor}`;
-        throw new Error(`Cannot compute the targets or due time of event ${id}; ${advice}`, { cause });
+        throw new Error(`Cannot compute the targets, due time or key of event ${id}; ${advice}`, { cause });
       }
       if (rows < Math.min(this.#limiter.batch, this.#maxBacklog)) continue;
       await this.#commit(batch.splice(0));

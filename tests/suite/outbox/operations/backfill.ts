@@ -70,6 +70,28 @@ export const backfillCases: Cases = {
     assert.deepEqual([seen.backfilled, seen.replayed], [seen.live, seen.live]);
   },
 
+  "orders events that were stored before they had a key, also by replay": async (given) => {
+    const Keyless = event<number>(Changed.name);
+    const ids = await given.fire(given.unheard({ events: [Keyless] }), Keyless(1), Keyless(2));
+    const seen = { backfilled: [] as number[], replayed: [] as number[] };
+    let isDown = true;
+    const outbox = given.outbox(
+      Object.entries(seen).map(([key, list]) =>
+        receiver(Changed, key, (n) => isDown && n === 1 ? new Error("down") : list.push(n), {
+          ordered: true,
+          ...key === "replayed" && { targets: () => ["partner"] },
+        })
+      ),
+    );
+    await backfill(outbox, "backfilled");
+    await replayEvents(outbox, ids, { receivers: ["replayed"] });
+    await given.fire(outbox, Changed(3));
+    assert.deepEqual(await deliverPending(outbox), { failed: 2 });
+    isDown = false;
+    assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), { succeeded: 6 });
+    assert.deepEqual(seen, { backfilled: [1, 2, 3], replayed: [1, 2, 3] });
+  },
+
   "keeps write order across skewed clocks, pages and a resumption": async (given) => {
     const ids = await skewedEvents(given, [9000, 0, -5, 1, 0, 9000, -9000], 300);
     const outbox = given.outbox([ordered]);
