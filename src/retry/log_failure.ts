@@ -12,6 +12,11 @@ import { isTest } from "../util/test_mode.ts";
 export const IS_DEAD = "is dead and will not be retried";
 export const NOT_COUNTED = ", and this attempt does not count";
 
+/** The classes that say nothing about what failed. `errorType` adds to them whatever else it knows. */
+const PLAIN_ERROR = /^(?:Type|Range|Reference|Syntax)?Error$/;
+/** The end of a stack frame, with the file's name and line. Its directory or URL could hold a secret. */
+const SOURCE_LINE = /[/\\]([\w.-]{1,64}\.[cm]?[jt]sx?:\d{1,7}):\d+\)?$/;
+
 /** The log record of a failure in a receiver or a consumer's handler. */
 export interface FailureRecord {
   readonly level: "debug" | "warn" | "error";
@@ -40,8 +45,16 @@ export function logFailure(log: Logger, owner: Owner, record: FailureRecord): vo
   } else if (thrown !== undefined && logErrorDetails === undefined && writesOnlyToTerminal(log)) {
     log[level](template.replace("{error}", "{summary}"), { ...properties, summary: summarizeError(thrown) });
   } else {
-    log[level](template, properties);
+    const location = thrown && PLAIN_ERROR.test(String(properties.error)) ? locationOf(thrown) : undefined;
+    if (location === undefined) log[level](template, properties);
+    else log[level](template.replace("{error}", "{error} at {location}"), { ...properties, location });
   }
+}
+
+/** The innermost line of the application in an error's stack, such as `mail.ts:12`. */
+function locationOf({ stack = "" }: ErrorDetail): string | undefined {
+  const frames = stack.split("\n").filter((frame) => !/node_modules|[( ](?:node|ext):/.test(frame));
+  return frames.map((frame) => SOURCE_LINE.exec(frame)?.[1]).find((location) => location !== undefined);
 }
 
 /**

@@ -13,7 +13,7 @@ const REPEAT_INTERVAL_MS = 60_000;
 /** The properties that tell one problem from another. Ids and counts differ between repeats of the same problem. */
 const SUBJECTS = [
   ...["receiver", "consumer", "event", "lane", "address", "broker", "topic", "stream", "group", "queue", "loop"],
-  ...["status", "outcome", "error", "why", "because", "what", "warning"],
+  ...["status", "outcome", "error", "location", "why", "because", "what", "warning"],
 ];
 
 /** Bounds the memory when receivers log messages that are all different. */

@@ -49,7 +49,7 @@ it("neither NODE_ENV nor a file's name makes a program print an error's message"
     const env = { NODE_ENV, NODE_TEST_CONTEXT: "", OWED_LOG: "warning" };
     await using app = startExecutable(runtimePath(thisRuntime), { cwd: dirname(file.path), args, env });
     await app.exited;
-    assert.match(app.stderr.join("\n"), /receiver mail failed .*\(RangeError\)/);
+    assert.match(app.stderr.join("\n"), /receiver mail failed .*\(RangeError at \w+\.ts:\d+\)/);
     assert.doesNotMatch(app.stderr.join("\n"), /ann@example/);
   }
 });

@@ -6,7 +6,7 @@ import { printed } from "./printed.ts";
 it("prints each kind of failure once, with the next step and without the error's message", async () => {
   const lines = await printed("failures");
   const expected = [
-    /^owed error: \[eu\] on-commit receiver cache failed to handle event orders\.placed \(Error\); .* logErrorDetails\. For retries, remove mode/,
+    /^owed error: \[eu\] on-commit receiver cache failed to handle event orders\.placed \(Error at unconfigured_app\.ts:\d+\); .* logErrorDetails\. For retries, remove mode/,
     /^owed warning: .*orders\.placed was fired outside a transaction: .*joinTransaction\(outbox, trx\).* hangs.*Better Auth.*sqlIntake\(\): see docs\/guides\/existing-application\.md.*warnOutsideTransaction: false/,
     /^owed warning: \[eu\] receiver mail failed .* attempt 1 of 20 .* delivery (\d+) will be retried in .*"owed show PATH\/TO\/outbox\.ts \1 --outbox eu"/,
     /^owed error: \[eu\] receiver sms failed .* delivery (\d+) is dead .*"owed requeue \S+ --delivery-id \1 --outbox eu".*"owed dead \S+ --outbox eu"/,

@@ -12,13 +12,14 @@ export class Logs {
       .map((record) => record.message.map(String).join(""));
   }
 
-  /** The warnings and errors, each after its level. A retry's delay is random, so it reads `N`. */
+  /** The warnings and errors, each after its level. A retry's random delay reads `N`, and a location is left out. */
   problems(category?: string): string[] {
     return this.records
       .filter((record) => ["warning", "error"].includes(record.level))
       .filter((record) => category === undefined || record.category[1] === category)
       .map(({ level, message }) => `${level}: ${message.map(String).join("")}`)
-      .map((line) => line.replace(/retried in( [\d.]+ (ms|s|min|h|d)\b)+/, "retried in N s"));
+      .map((line) => line.replace(/retried in( [\d.]+ (ms|s|min|h|d)\b)+/, "retried in N s"))
+      .map((line) => line.replace(/(?<=Error) at [\w.-]+:\d+(?=\))/, ""));
   }
 
   /** The properties of the first record whose message includes this text. */

@@ -50,6 +50,32 @@ export const failureLogCases: Cases = {
     ]);
   },
 
+  "a plain error is logged with the application's file and line, in a receiver and a consumer": async (given) => {
+    const send = (): never => {
+      const frames = [
+        "s3cret, 12 Baker Street:1:2",
+        "parse (node:internal/deps/undici/undici.js:1:2)",
+        "post (/srv/node_modules/sdk/http.js:3:4)",
+        "async send (file:///home/s3cret/mail.ts:12:9)",
+        "/srv/main.ts:5:6",
+      ];
+      throw Object.assign(new Error("s3cret"), { stack: ["Error: s3cret", ...frames].join("\n    at ") });
+    };
+    const outbox = given.outbox([onOrder("mail", send), onOrder("stock", () => new TypeError("s3cret"))]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    const billing = consumer("billing", { outbox, handlers: { orders: handle(event("orders.placed"), send) } });
+    const body = new TextEncoder().encode(JSON.stringify({ event_id: "1", version: 1, payload: {} }));
+    await receiveMessage(billing, { topic: "orders", id: null, key: null, headers: {}, body });
+    const lines = given.logs.lines("warning").join("\n");
+    assert.match(lines, /receiver mail failed .* \(Error at mail\.ts:12\);/);
+    assert.match(lines, /consumer billing failed .* \(Error at mail\.ts:12\);/);
+    assert.match(lines, /receiver stock failed .* \(TypeError at failure_log\.ts:\d+\);/);
+    const { error, location } = given.logs.propertiesOf("receiver mail failed");
+    assert.deepEqual([error, location], ["Error", "mail.ts:12"]);
+    assert.doesNotMatch(given.logs.everything, /s3cret/);
+  },
+
   "an undecodable row is logged with the decoder's error": async (given) => {
     await given.fire(given.outbox([onOrder("stock")]), order(Number.MAX_SAFE_INTEGER));
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });

@@ -177,12 +177,12 @@ export const onFailureCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { dead: 2, succeeded: 1 });
     assert.deepEqual(await given.outcomes(), ["mail 0 dead 1", "mail 1 dead 1", "next succeeded 1"]);
     const [first, second] = (await given.rows()).map(({ id }, i) =>
-      `receiver mail ${i} failed to handle event orders.placed on attempt 1 of 1 (Error); ` +
+      `error: receiver mail ${i} failed to handle event orders.placed on attempt 1 of 1 (Error); ` +
       `delivery ${id} is dead and will not be retried`
     );
-    assert.deepEqual(given.logs.lines("error").sort(), [
-      "onFailure of receiver mail 0 failed with TypeError; the delivery is unaffected",
-      "onFailure of receiver mail 1 failed with TypeError; the delivery is unaffected",
+    assert.deepEqual(given.logs.problems().sort(), [
+      "error: onFailure of receiver mail 0 failed with TypeError; the delivery is unaffected",
+      "error: onFailure of receiver mail 1 failed with TypeError; the delivery is unaffected",
       first,
       second,
     ]);

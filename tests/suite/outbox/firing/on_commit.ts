@@ -31,8 +31,14 @@ export const onCommitCases: Cases = {
     assert.equal((await given.events()).length, 1);
     const lines = given.logs.lines("error");
     assert.equal(lines.length, 2);
-    assert.match(lines[0]!, /on-commit receiver sync failed to handle event orders\.placed \(RangeError\)/);
-    assert.match(lines[1]!, /on-commit receiver async failed to handle event orders\.placed \(Error\)/);
+    assert.match(
+      lines[0]!,
+      /on-commit receiver sync failed to handle event orders\.placed \(RangeError at on_commit\.ts:\d+\)/,
+    );
+    assert.match(
+      lines[1]!,
+      /on-commit receiver async failed to handle event orders\.placed \(Error at on_commit\.ts:\d+\)/,
+    );
     assert.ok(!given.logs.everything.includes("secret"));
   },
 
