@@ -21,7 +21,6 @@ import type { Database } from "./connection/database.ts";
 import type { Row } from "./drivers/client.ts";
 import { SqliteTransaction } from "./transaction.ts";
 import type { SqliteRunner } from "./runner.ts";
-import { SqliteTransaction } from "./transaction.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import type { FailureRecord } from "../contract/failures.ts";
 import { cancelInRounds, type HeldDelivery, withoutOwn } from "../sql/cancellation.ts";
