@@ -1,12 +1,15 @@
 /**
  * Decodes JSON from SQL or another service that has numbers with more digits than a JavaScript number holds.
  *
- * Such a number is never rounded: the event's upgrade and schema get its text. The payload is refused if they reject
- * that text, or if they accept a decimal's text but mistake it, as `z.number().catch(0)` and an upgrade's `a + b` do.
+ * The event's upgrade and schema get such a number as text. A field that takes only a number gets the nearest one, if
+ * that is as good: an average, but not an id. The payload is refused if the declaration rejects the text, or accepts it
+ * but mistakes it, as `z.number().catch(0)` and an upgrade's `a + b` do.
  *
  * @module
  */
-import { decodeJson, PayloadUndecodable } from "./codec.ts";
+import { isDeepStrictEqual } from "node:util";
+import { isRoundable } from "../util/exact_json.ts";
+import { applyUpgrade, decodeJson, PayloadUndecodable, requireConversion } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
 import {
@@ -32,6 +35,8 @@ export interface QuotedPayload {
   readonly longNumbers: ReadonlySet<string>;
   /** Whether a field may be text for a long decimal although it is a number for a short one, as in a loose schema. */
   readonly allowsEither: boolean;
+  /** Whether the application expects long decimals as text, as it does large integers. Default false. */
+  readonly exactDecimals?: boolean;
 }
 
 /**
@@ -40,38 +45,92 @@ export interface QuotedPayload {
  * @throws {PayloadUndecodable} if the declaration rejects or mistakes the text of a long number
  */
 export async function decodeLongNumbers(event: AnyEventDefinition, quoted: QuotedPayload): Promise<unknown> {
-  const { payload, version, longNumbers } = quoted;
-  const isLong = (value: unknown): boolean => longNumbers.has(value as string);
-  let result: unknown;
-  try {
-    result = await decodeJson(event, copyOf(payload) as Json, version);
-  } catch (error) {
-    if (!rejectedPaths(error).some((path) => isLong(valueAt(payload, path)))) throw error;
-    const { path, reason, issues, shownPath } = error as PayloadUndecodable;
-    const explained = `${reason}. A number with more digits than JavaScript holds arrives as text: ${ADVICE}`;
-    throw new PayloadUndecodable(event.name, path, explained, issues, shownPath);
-  }
-  // Integers are left out, because a long one is usually an id, on which nobody does arithmetic.
-  const decimals = pathsWhere(payload, (value) => isLong(value) && !/^-?\d+$/.test(value as string));
-  if (await takesText(event, quoted, decimals)) return result;
-  const reason = "has a decimal with more digits than JavaScript holds, where a number may be expected";
+  const result = await decodeText(event, quoted);
+  if (!await mistakesText(event, quoted, result)) return result;
+  const reason = "has a number with more digits than JavaScript holds, whose text may be mistaken for a number";
   throw new PayloadUndecodable(event.name, "", `${reason}: ${ADVICE}`);
 }
 
-/** Whether the declaration rejects these decimals as numbers, or makes the same of a number as of its text. */
-async function takesText(
-  event: AnyEventDefinition,
-  { payload, version, allowsEither }: QuotedPayload,
-  decimals: readonly Path[],
-): Promise<boolean> {
-  const numberAt = (path: Path): number => Number(valueAt(payload, path));
-  const textAt = (path: Path): string => String(numberAt(path));
-  for (let tries = 0, paths = decimals; tries < MAX_TRIES && paths.length > 0; tries++) {
+/** Offers the schema each long number as text, and then the nearest number wherever it has rejected the text. */
+async function decodeText(event: AnyEventDefinition, quoted: QuotedPayload): Promise<unknown> {
+  const { version, longNumbers, exactDecimals } = quoted;
+  requireConversion(event, version);
+  let payload = applyUpgrade(event, copyOf(quoted.payload) as Json, version);
+  for (let tries = 1;; tries++) {
     try {
-      const fromNumbers = await decodeJson(event, replaced(payload, paths, numberAt) as Json, version);
-      const fromText = await decodeJson(event, replaced(payload, paths, textAt) as Json, version);
-      const texts = new Set<unknown>(allowsEither ? paths.map(textAt) : []);
-      return differences(fromNumbers, fromText).every((path) => texts.has(valueAt(fromText, path)));
+      return await decodeJson(event, copyOf(payload) as Json, event.version);
+    } catch (error) {
+      const rejected = rejectedPaths(error)
+        .map((path) => pathsWhere(valueAt(payload, path), (value) => longNumbers.has(value as string), path))
+        .filter((paths) => paths.length > 0);
+      if (rejected.length === 0) throw error;
+      const textAt = (path: Path): string => valueAt(payload, path) as string;
+      // A union names only the object that it rejects. Of several long numbers in that, some may be wanted as text.
+      const roundable = rejected.filter((paths) => paths.length === 1 && isRoundable(textAt(paths[0]!))).flat();
+      if (exactDecimals || roundable.length === 0 || tries === MAX_TRIES) throw withAdvice(event, error);
+      payload = replaced(payload, roundable, (path) => Number(textAt(path)));
+    }
+  }
+}
+
+function withAdvice({ name }: AnyEventDefinition, error: unknown): PayloadUndecodable {
+  const { path, reason, issues, shownPath } = error as PayloadUndecodable;
+  const explained = `${reason}. A number with more digits than JavaScript holds arrives as text: ${ADVICE}`;
+  return new PayloadUndecodable(name, path, explained, issues, shownPath);
+}
+
+/**
+ * Whether the declaration accepts a long number's text, but would have made something else of a number.
+ *
+ * @param result what it made of the payload
+ */
+async function mistakesText(event: AnyEventDefinition, quoted: QuotedPayload, result: unknown): Promise<boolean> {
+  const { payload, longNumbers, allowsEither, exactDecimals } = quoted;
+  const { exact = [], decimals = [] } = Object.groupBy(
+    pathsWhere(payload, (value) => longNumbers.has(value as string)),
+    (path) => exactDecimals || /^-?\d+$/.test(valueAt(payload, path) as string) ? "exact" : "decimals",
+  );
+  if (event.schema === undefined && event.upgrade === undefined) return decimals.length > 0 && !allowsEither;
+  const ofDecimals = await compareForms(event, quoted, decimals);
+  if (ofDecimals.some(({ isUnchanged }) => !(isUnchanged && allowsEither))) return true;
+  // An id is expected as text, and may become a bigint or another class. A fallback or a wrong sum is still a mistake.
+  return (await compareForms(event, quoted, exact)).some(({ path, ofNumber, ofText }) =>
+    isDeepStrictEqual(ofText, valueAt(result, path)) ||
+    (typeof ofNumber === "number" && String(ofNumber) !== String(ofText))
+  );
+}
+
+/** A part of the result that depends on whether the declaration gets a number or its text. */
+interface Difference {
+  readonly path: Path;
+  readonly ofNumber: unknown;
+  readonly ofText: unknown;
+  /** Whether `ofText` is the text itself. */
+  readonly isUnchanged: boolean;
+}
+
+/** Decodes the payload with stand-ins for these long numbers, once as numbers and once as text. */
+async function compareForms(
+  event: AnyEventDefinition,
+  quoted: QuotedPayload,
+  paths: readonly Path[],
+): Promise<Difference[]> {
+  const numberAt = (path: Path): number => standInFor(valueAt(quoted.payload, path) as string);
+  const textAt = (path: Path): string => String(numberAt(path));
+  for (let tries = 0; tries < MAX_TRIES && paths.length > 0; tries++) {
+    const longNumbers = new Set([...quoted.longNumbers, ...paths.map(textAt)]);
+    const decodeWith = (valueFor: (path: Path) => unknown): Promise<unknown> =>
+      decodeText(event, { ...quoted, payload: replaced(quoted.payload, paths, valueFor), longNumbers });
+    try {
+      const [fromNumbers, fromText] = [await decodeWith(numberAt), await decodeWith(textAt)];
+      const differing = differences(fromNumbers, fromText);
+      // A default, such as a new id or the time, differs between any two runs.
+      const again = differing.length > 0 ? await decodeWith(numberAt) : undefined;
+      return differing.flatMap((path) => {
+        const [ofNumber, ofText] = [valueAt(fromNumbers, path), valueAt(fromText, path)];
+        if (!isDeepStrictEqual(ofNumber, valueAt(again, path))) return [];
+        return { path, ofNumber, ofText, isUnchanged: longNumbers.has(ofText as string) };
+      });
     } catch (error) {
       // The rejected fields need text. Compare the others.
       const rejected = new Set(rejectedPaths(error).map(fieldOf));
@@ -80,7 +139,13 @@ async function takesText(
       paths = others;
     }
   }
-  return true;
+  return [];
+}
+
+/** A number that JavaScript holds exactly. It has the first digits of the long one, so that it passes similar checks. */
+function standInFor(text: string): number {
+  const value = Number(text);
+  return Math.abs(value) < 1e15 ? Number(value.toPrecision(15)) : Number(text.replace(/e.*/i, "").slice(0, 15));
 }
 
 /** Where a schema rejected a payload. Empty for any other error. */

@@ -30,9 +30,9 @@ export function payloadFor(
   exactDecimals: boolean,
 ): unknown | Promise<unknown> {
   const decode = ({ payload, longNumbers, expectsText = false }: MessageData): unknown => {
-    if (exactDecimals || !longNumbers?.size) return decodeJson(event, payload as Json, version);
-    const allowsEither = expectsText || event.schema !== undefined;
-    return decodeLongNumbers(event, { payload, version, longNumbers, allowsEither });
+    if (!longNumbers?.size) return decodeJson(event, payload as Json, version);
+    const allowsEither = exactDecimals || expectsText || event.schema !== undefined;
+    return decodeLongNumbers(event, { payload, version, longNumbers, allowsEither, exactDecimals });
   };
   const { asJson } = data;
   if (asJson === undefined || event.schema === undefined) return decode(data);

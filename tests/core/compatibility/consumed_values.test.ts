@@ -63,7 +63,7 @@ describe("a long decimal", () => {
   const expected = { score: ROUNDED, price: THIRD };
   const REFUSED = /refused: .* more digits than JavaScript holds.*send it as text/;
 
-  it("keeps its digits or is refused, in every format", async () => {
+  it("keeps its digits unless the schema takes only a number, in every format", async () => {
     const formats = [
       own(THIRD),
       raw(`{"specversion":"1.0","data":${THIRD}}`),
@@ -73,7 +73,7 @@ describe("a long decimal", () => {
     ];
     for (const message of formats) {
       await assert.rejects(received(message), REFUSED);
-      await assert.rejects(received(message, { schema: z.number() }), REFUSED);
+      assert.equal(await received(message, { schema: z.number() }), ROUNDED);
       for (const schema of [z.coerce.string(), z.number().or(z.string()), z.unknown(), z.string().catch("")]) {
         assert.equal(await received(message, { schema }), THIRD);
       }
@@ -82,7 +82,9 @@ describe("a long decimal", () => {
 
   it("is text without a schema if the consumer sets exactDecimals", async () => {
     assert.equal(await received(own(THIRD), {}, { exactDecimals: true }), THIRD);
-    await assert.rejects(received(own(THIRD), { schema: z.number() }, { exactDecimals: true }), /refused/);
+    for (const schema of [z.number(), z.number().catch(0)]) {
+      await assert.rejects(received(own(THIRD), { schema }, { exactDecimals: true }), REFUSED);
+    }
     await assert.rejects(received(own("1"), {}, { exactDecimals: "no" as never }), /must be true or false/);
   });
 
@@ -119,6 +121,7 @@ describe("a long decimal", () => {
 it("a large integer is text, which a number's schema refuses", async () => {
   assert.deepEqual(await received(own(`[0.1,0.10000000000000001,${ID}]`)), [0.1, 0.1, ID]);
   await assert.rejects(received(own(`[1,${ID}]`), { schema: z.array(z.number()) }), /refused: .* at \[1\] must be/);
+  await assert.rejects(received(own(ID), { schema: z.number().catch(0) }), /refused: .* more digits/);
 });
 
 describe("JSON under another content type", () => {

@@ -30,7 +30,6 @@ describe("a long decimal from SQL", () => {
     "no schema": undefined,
     "z.any()": z.any(),
     "z.json()": z.json(),
-    "z.number()": z.number(),
     "a union": z.union([z.string(), z.number()]),
     "a union of Valibot": v.union([v.string(), v.number()]),
     "an asynchronous schema": z.any().refine(() => Promise.resolve(true)),
@@ -52,10 +51,37 @@ describe("a long decimal from SQL", () => {
     "z.coerce.string()": [z.coerce.string(), NET],
     "a transform that reads both alike": [z.any().transform((net) => new Amount(String(net))), new Amount(NET)],
     "z.coerce.number(), which rounds it": [z.coerce.number(), Number(NET)],
+    "z.number(), as the nearest number": [z.number().max(100).nullable(), Number(NET)],
+    "v.number(), as the nearest number": [v.number(), Number(NET)],
   };
   for (const [name, [schema, expected]] of Object.entries(accepting)) {
     it(`is accepted with ${name}`, async () => assert.deepEqual(await read(NET, { schema }), expected));
   }
+
+  it("is a number only in the fields that take nothing else, also after an upgrade", async () => {
+    const schema = z.array(z.object({ exact: z.coerce.string(), mean: z.number() }));
+    const upgrade = (nets: unknown[]) => nets.map((net) => ({ exact: net, mean: net }));
+    const lines = await read(`[${Array(40).fill(NET)}]`, { version: 2, upgrade, schema });
+    assert.deepEqual(lines, Array(40).fill({ exact: NET, mean: Number(NET) }));
+  });
+
+  it("is a number in a union of objects, unless that could round another field", async () => {
+    const schema = z.union([z.object({ mean: z.number(), exact: z.coerce.string() }), z.null()]);
+    assert.deepEqual(await read(`{"mean":${NET},"exact":1}`, { schema }), { mean: Number(NET), exact: "1" });
+    await assert.rejects(read(`{"mean":${NET},"exact":${NET}}`, { schema }), REFUSED);
+  });
+
+  it("is refused with z.number() if the nearest number would lose cents or units", async () => {
+    for (const amount of ["1234567890123456.78", "9007199254740993.0", "1e400"]) {
+      await assert.rejects(read(amount, { schema: z.number() }), REFUSED);
+    }
+  });
+
+  it("is accepted beside a default that differs each time", async () => {
+    let serial = 0;
+    const schema = z.object({ net: z.coerce.string(), serial: z.number().default(() => ++serial) });
+    assert.deepEqual(await read(`{"net":${NET}}`, { schema }), { net: NET, serial: 1 });
+  });
 
   it("is refused if an upgrade would concatenate it", async () => {
     const declaration = { version: 2, upgrade: (net: number) => net + 5, schema: z.coerce.string() };
@@ -77,6 +103,31 @@ describe("a large integer from SQL", () => {
   });
 
   it("is refused by a schema that needs a number", async () => {
-    for (const integer of [ID, ROUND_ID, MOLE]) await assert.rejects(read(integer, { schema: z.number() }), REFUSED);
+    for (const integer of [ID, ROUND_ID, `${ID}${ID}`]) {
+      await assert.rejects(read(integer, { schema: z.number() }), REFUSED);
+    }
+  });
+
+  it("is a number for z.number() if it is a float that is too large to be an id", async () => {
+    assert.equal(await read(MOLE, { schema: z.number() }), 6.02e23);
+  });
+
+  it("is refused if it would become a fallback, or be concatenated", async () => {
+    const fallbacks = [z.number().catch(0), z.number().catch(0).transform(String), v.fallback(v.number(), 0)];
+    for (const schema of fallbacks) await assert.rejects(read(ID, { schema }), REFUSED);
+    await assert.rejects(read(ID, { version: 2, upgrade: (wei: number) => wei + 5 }), REFUSED);
+  });
+
+  it("may be text or a number beside an average", async () => {
+    const schema = z.object({ id: z.number().or(z.string().transform(BigInt)), mean: z.number() });
+    assert.deepEqual(await read(`{"id":${ID},"mean":${NET}}`, { schema }), { id: BigInt(ID), mean: Number(NET) });
+  });
+
+  it("keeps its digits in a schema that reads its text", async () => {
+    const bigints = [z.coerce.bigint(), z.coerce.bigint().catch(0n), z.number().or(z.string().transform(BigInt))];
+    for (const id of [ID, ROUND_ID]) {
+      for (const schema of bigints) assert.equal(await read(id, { schema }), BigInt(id));
+      assert.equal(await read(id, { schema: z.string().transform((id) => `#${id}`).catch("") }), `#${id}`);
+    }
   });
 });
