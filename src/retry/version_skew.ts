@@ -33,6 +33,14 @@ export function describeUnhandled({ name, version, mismatch }: Omit<Unhandled, "
     : `event "${name}" is not declared for the receiver in ${where}`;
 }
 
+/**
+ * How long a waiting row may go unseen before its wait starts again. It spans several retries, because other processes
+ * of this release claim the row too. A much longer gap would dead-letter rows that a newer release keeps deferring.
+ */
+export function maxGapMs(orphanAfterMs: number): number {
+  return Math.max(2 * VERSION_SKEW_RETRY_MS, orphanAfterMs / 5);
+}
+
 /** A period in which rows of one `Unhandled` version keep appearing. */
 interface Episode {
   readonly unhandled: Unhandled;
@@ -62,9 +70,7 @@ export class VersionSkew {
 
   constructor(clock: Clock, orphanAfterMs: number) {
     this.#clock = clock;
-    // Spans several retries, because other processes of this release claim the row too. A much longer gap would
-    // dead-letter rows that a newer release keeps deferring.
-    this.#maxGapMs = Math.max(2 * VERSION_SKEW_RETRY_MS, orphanAfterMs / 5);
+    this.#maxGapMs = maxGapMs(orphanAfterMs);
   }
 
   /**

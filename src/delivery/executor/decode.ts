@@ -5,7 +5,7 @@ import { isIntake, readsWhenFired, type Receiver } from "../../declaration/recei
 import { ReceiverTimeout } from "../../errors.ts";
 import { isThrown } from "../../retry/control_errors.ts";
 import { rejectedForMs } from "../../retry/rejected_payload.ts";
-import { describeUnhandled, OTHER_RELEASE_HINT, type VersionSkew } from "../../retry/version_skew.ts";
+import { describeUnhandled, maxGapMs, OTHER_RELEASE_HINT, type VersionSkew } from "../../retry/version_skew.ts";
 import { DELETED_REASON, ERASED_REASON, isErased } from "../../storage/contract/erased.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Attempt } from "../attempt/attempt.ts";
@@ -53,11 +53,11 @@ export function decode(
     }
     const validating = payload.then(
       (value) => void (attempt.payload = value),
-      (error) => markUndecoded(core, attempt, error, isInTransaction),
+      (error) => markUndecoded(core, attempt, error, skew, isInTransaction),
     );
     return withinTimeout(attempt, validating);
   } catch (error) {
-    return withinTimeout(attempt, markUndecoded(core, attempt, error, isInTransaction));
+    return withinTimeout(attempt, markUndecoded(core, attempt, error, skew, isInTransaction));
   }
 }
 
@@ -73,12 +73,24 @@ function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown
 }
 
 /** A schema or an upgrade that throws has not judged the payload, so only a refusal waits for another release. */
-async function markUndecoded(core: Core, attempt: Attempt, error: unknown, isInTransaction: boolean): Promise<void> {
+async function markUndecoded(
+  core: Core,
+  attempt: Attempt,
+  error: unknown,
+  skew: VersionSkew,
+  isInTransaction: boolean,
+): Promise<void> {
   if (!isThrown(error, PayloadUndecodable)) return attempt.end({ kind: "failed", error });
   const { delivery } = attempt;
-  // A read outside the caller's transaction could wait for the connection that it holds.
-  if (isFirstTry(delivery) || isInTransaction) return attempt.end({ kind: "undecodable", error });
-  const { event, fence, claimedNow } = delivery;
+  // Reading the history could wait for the connection that the caller's transaction holds, so this process keeps time.
+  if (isInTransaction) {
+    return attempt.end({ kind: "undecodable", error, waitedMs: skew.observe(delivery) || undefined });
+  }
+  const { event, fence, claimedNow, availableAt } = delivery;
+  // In a backlog or a pause, no other release has had its turn. Scheduled passes are always late, so they cannot tell.
+  const wasHeldUp = attempt.runsUntilStopped &&
+    Number(claimedNow - availableAt) / 1000 > maxGapMs(core.settings.orphanAfterMs);
+  if (isFirstTry(delivery) || wasHeldUp) return attempt.end({ kind: "undecodable", error });
   const waitedMs = await rejectedForMs(
     async () => (await core.storage.operations.failuresOfEvent(event.id, fence.id)).get(fence.id),
     Number(claimedNow / 1000n),

@@ -15,6 +15,7 @@ import {
 } from "../../../../mod.ts";
 import type { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { inProcessBroker } from "../../../../src/testing/mod.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
@@ -120,6 +121,33 @@ export const decodingCases: Cases = {
       assert.deepEqual(await deliverPending(outbox), { failed: 1 });
     }
     assert.deepEqual(await given.outcomes(), ["stock failed 2"]);
+  },
+
+  "a relay starts the wait of a rejected payload again if no release has had a turn": async (given) => {
+    const newer = given.outbox([receiver(loose, "stock", () => {})]);
+    await given.fire(newer, loose({ orderId: "7" }));
+    const { outbox: old, clock } = laterOn(given, [receiver(strict, "stock", () => {})]);
+    assert.deepEqual(await deliverPending(old), { failed: 1 });
+    const { availableAt } = await given.row();
+    clock.advance({ minutes: 20 });
+    const relay = await given.relay(old);
+    await waitFor(async () => {
+      const row = await given.row();
+      return row.status === "dead" || row.availableAt > availableAt;
+    }, { what: "the second rejection" });
+    assert.deepEqual(await relay.stop(), { failed: 1 });
+    assert.deepEqual(await deliverPending(newer, { now: later({ minutes: 22 }) }), { succeeded: 1 });
+  },
+
+  "a rejected payload is dead after orphanAfter if it is delivered in the caller's transactions": async (given) => {
+    await given.fire(given.outbox([receiver(loose, "stock", () => {})]), loose({ orderId: "7" }));
+    const { outbox, clock } = laterOn(given, [receiver(strict, "stock", () => {})]);
+    const counts: DeliveryCounts[] = [];
+    for (let minutes = 0; minutes <= 16; minutes += 2) {
+      counts.push(await outbox.transaction((tx) => deliverPending(tx)));
+      clock.advance({ minutes: 2 });
+    }
+    assert.deepEqual(counts, [{ failed: 1 }, ...Array(7).fill({}), { dead: 1 }]);
   },
 
   "a schema that throws or rejects is retried": async (given) => {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { z } from "zod";
 import {
   createOutbox,
   type CreateOutboxOptions,
@@ -12,6 +13,7 @@ import {
   NotYet,
   type Outbox,
   type Receiver,
+  receiver,
   type ReceiverOptions,
   RetryAfter,
   type TaskBackend,
@@ -58,6 +60,24 @@ async function handedOver(
 }
 
 export const taskSiteCases: Cases = {
+  "a task worker leaves a payload that it rejects to a newer release, and retries a schema that throws": async (
+    given,
+  ) => {
+    const { outbox, queue } = await handedOver(given, [onOrder("mail", () => {}, task())]);
+    const workerWith = (schema: z.ZodType): Outbox =>
+      given.outbox([receiver(event("orders.placed", { schema }), "mail", () => {}, task())], { tasks: queue });
+    const workers = [
+      [workerWith(z.never()), "mail failed 0"],
+      [workerWith(z.any().refine(() => assert.fail("lookup failed"))), "mail failed 1"],
+      [outbox, "mail succeeded 2"],
+    ] as const;
+    for (const [worker, outcome] of workers) {
+      await deliverTask(worker, queue.messages.at(-1)!);
+      assert.deepEqual(await given.outcomes(), [outcome]);
+      await deliverPending(outbox, { now: later({ hours: 1 }) });
+    }
+  },
+
   "the relay enqueues the id and claim without waiting for the task": async (given) => {
     let ran = 0;
     const queue = new Queue();
