@@ -83,10 +83,9 @@ export interface Settings {
   /** Whether `fire` outside a transaction logs a warning, once per event name. Default true. */
   readonly warnOutsideTransaction?: boolean;
   /**
-   * Whether to stop receivers that fire each other's events while a caller waits: at a depth of 1,000, or sooner if the
-   * cycle branches. An inline receiver then fails its transaction with a `RangeError`, an on-commit receiver is
-   * skipped, and an eager delivery is left to the relay. Default false: the outbox warns once and continues, so a cycle
-   * that never ends uses up the process's memory.
+   * Whether to stop receivers that fire each other's events: after 10,000 steps, or 1,000 eager ones. An inline receiver
+   * then fails its transaction with a `RangeError`, an on-commit receiver is skipped, an eager delivery is left to the
+   * relay, and `deliverPending` and `drainOutbox` end. Default true. Set false only for a longer chain that does end.
    */
   readonly stopCycles?: boolean;
   /**
@@ -214,7 +213,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     maxTargetLength: integer("maxTargetLength", 65_536, 1, 100_000_000),
     afterCommit: afterCommitOf(given),
     warnOutsideTransaction: flag("warnOutsideTransaction", warnOutsideTransaction),
-    stopCycles: flag("stopCycles", given.stopCycles === undefined ? false : given.stopCycles),
+    stopCycles: flag("stopCycles", given.stopCycles === undefined ? true : given.stopCycles),
     logErrorDetails: logErrorDetails === undefined ? undefined : flag("logErrorDetails", logErrorDetails),
   });
 }

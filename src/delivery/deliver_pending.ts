@@ -13,9 +13,13 @@ import type { PlannedClaim } from "./admission/policy.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
 import { clampedConcurrency } from "./concurrency.ts";
+import { DrainedChains } from "./drained_chains.ts";
 import { deliveryStateOf } from "./state.ts";
 import { realTimers } from "../util/clock.ts";
+import { logger } from "../util/log.ts";
 import { completesWithin, untilAborted } from "../util/timeout.ts";
+
+const log = logger(["delivery"]);
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
 const SEARCH_WAIT_MS = 2_000;
@@ -50,7 +54,8 @@ export interface DeliverPendingOptions {
  * Claims the deliveries that are due, runs their receivers, and repeats until nothing is due. That includes deliveries
  * that become due during the call. Use it instead of a relay in scheduled jobs and tests.
  *
- * It does not wait for a failed delivery's backoff, so the retry is usually left to a later call.
+ * It does not wait for a failed delivery's backoff, so the retry is usually left to a later call. So is
+ * the rest of a cycle of receivers, after 10,000 steps.
  *
  * A delivery whose receiver no process lists stays owed at first, because a new process cannot know which others are
  * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`.
@@ -107,6 +112,7 @@ class DeliveryPass {
   readonly #target: DeliveryTarget;
   readonly #request: DueRequest;
   readonly #pipeline: DeliveryPipeline;
+  readonly #chains: DrainedChains | undefined;
   /** How many claims in a row have found nothing. */
   #emptyClaims = 0;
 
@@ -114,13 +120,19 @@ class DeliveryPass {
     this.#target = target;
     this.#request = request;
     this.#pipeline = pipeline;
+    this.#chains = target.core.settings.stopCycles ? new DrainedChains() : undefined;
   }
 
   async run(): Promise<DeliveryCounts> {
     await this.#prepare();
     while (!this.#isStopped) {
       const claim = await this.#claim();
+      const cycle = this.#chains?.add(claim.rows);
       await this.#deliver(claim);
+      if (cycle !== undefined) {
+        this.#request.onCycle(cycle);
+        break;
+      }
       if (this.#request.once) {
         await this.#claimAfterCircuitOpened(claim);
         break;
@@ -144,7 +156,6 @@ class DeliveryPass {
 
   /** Waits until the outcomes are recorded, so that the next claim sees retries that are due immediately. */
   async #deliver(claim: ClaimResult): Promise<void> {
-    this.#request.onClaimed?.(claim);
     await this.#pipeline.deliver(claim, { signal: this.#request.stop });
   }
 
@@ -224,8 +235,8 @@ export interface DueRequest extends DeliveryPipelineOptions {
   readonly orphanAfterMs: number;
   readonly lane: LaneSelection;
   readonly stop: AbortSignal | undefined;
-  /** Called with each claim before it is delivered. */
-  readonly onClaimed?: (claim: ClaimResult) => void;
+  /** Called with the description of a cycle of receivers that ends the pass. Its deliveries stay owed. */
+  readonly onCycle: (cycle: string) => void;
 }
 
 function createPipeline({ core, within }: DeliveryTarget, request: DueRequest): DeliveryPipeline {
@@ -294,6 +305,8 @@ function requestOf(
     settleNow: now,
     stop: deadline?.signal ?? options.signal,
     fitsDeadline: deadline?.fits,
+    onCycle: (cycle) =>
+      log.warn("deliverPending left the due deliveries to its next call, because of {cycle}", { cycle }),
   };
 }
 

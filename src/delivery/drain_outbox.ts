@@ -6,7 +6,6 @@ import { commitWatcherOf } from "../firing/commit_watcher.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
 import type { DeliveryCounts } from "./completer/completer.ts";
 import { deliverDue } from "./deliver_pending.ts";
-import { DrainedChains } from "./drained_chains.ts";
 import { workerName } from "../util/worker_name.ts";
 import { isShown, writeRecord } from "../util/console_log.ts";
 import { warnOnce } from "../util/once.ts";
@@ -36,6 +35,7 @@ export interface DrainOutboxOptions {
  * roll them all back; nothing is waited for or orphaned
  * @returns attempt counts by resulting status
  * @throws {TypeError} for a joined transaction that cannot deliver: any on MySQL, and most ORMs' on Postgres
+ * @throws {RangeError} after 10,000 steps of receivers that fire each other's events; the rest stays owed
  * @throws the database's error if it is unreachable
  *
  * @example A receiver that always fails
@@ -73,7 +73,6 @@ async function drain({ core, within }: DeliveryTarget, options: DrainOutboxOptio
   // Post-commit work needs a connection, and the caller's transaction may hold the only one.
   if (!within) await commitWatcherOf(core).flush();
   const { durableKeys, receivers } = core.registry;
-  const chains = new DrainedChains(core);
   const counts = await deliverDue({ core, within }, {
     worker: workerName(),
     limit: core.settings.batchSize,
@@ -87,7 +86,9 @@ async function drain({ core, within }: DeliveryTarget, options: DrainOutboxOptio
     ...within && { receivers: durableKeys.filter((key) => receivers.get(key)!.policy.site !== "task") },
     claimNow: options.now === undefined ? undefined : instantOf(options.now, "the option now"),
     stop: options.signal,
-    onClaimed: ({ rows }) => chains.onClaimed(rows),
+    onCycle(cycle) {
+      throw new RangeError(`Cannot drain the outbox: it is still in ${cycle}`);
+    },
   });
   if (!within && Object.keys(counts).length === 0) warnOfUncommittedEvents(core);
   return counts;

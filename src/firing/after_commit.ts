@@ -9,7 +9,7 @@ import { maskDetail, maskOf } from "../retry/private_values.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
-import { ChainStep, outsideChain, stepName } from "./chain.ts";
+import { ChainStep, stepName } from "./chain.ts";
 
 const log = logger(["firing"]);
 
@@ -28,6 +28,8 @@ export interface AfterCommit {
   readonly onCommit: readonly OnCommitCall[];
   /** If user code set savepoints in this transaction, the event may have been rolled back despite the commit. */
   readonly firedIn: StorageTransaction;
+  /** The call of a receiver that fired the event, if any. */
+  readonly caller: ChainStep | undefined;
 }
 
 /** An on-commit receiver with its payload and context bound. */
@@ -48,7 +50,7 @@ export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]):
   // If the host refused to keep the process alive, only waiting protects the work.
   const isAwaited = keepAlive === undefined && core.settings.afterCommit !== "background";
   const start = (): Promise<void> | undefined => startAfterCommit(core, fired);
-  const running = isAwaited ? start() : outsideChain(() => keptAlive(keepAlive, start));
+  const running = isAwaited ? start() : keptAlive(keepAlive, start);
   if (running === undefined) return;
   if (isAwaited) return await running;
   trackInBackground(core.background, running);
@@ -90,13 +92,15 @@ function wake(core: Core, fired: readonly AfterCommit[]): void {
 async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
   reportFired(core, fired);
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
-  const eagerStep = eager[0] &&
-    new ChainStep(core, stepName(eager[0].eventName, eager[0].eagerKeys.join('", "')), { isEager: true });
+  const byName = Map.groupBy(fired, (one) => one.eventName);
+  const stepFor = ({ eventName, caller }: AfterCommit, receiverKey: string, isEager: boolean): ChainStep =>
+    new ChainStep(core, stepName(eventName, receiverKey), { caller, isEager, waiting: byName.get(eventName)!.length });
+  const eagerStep = eager[0] && stepFor(eager[0], eager[0].eagerKeys.join('", "'), true);
   if (eagerStep && !eagerStep.refusal) await eagerStep.run(() => wakeAndDeliver(core, eager));
   else wake(core, fired);
   for (const event of fired) {
     for (const receiver of event.onCommit) {
-      const step = new ChainStep(core, stepName(event.eventName, receiver.receiverKey));
+      const step = stepFor(event, receiver.receiverKey, false);
       if (step.refusal) continue;
       await step.run(receiver.call).catch((error) => logOnCommitFailure(core, event, receiver, error));
     }

@@ -1,9 +1,8 @@
-// Limits chains of receivers that a caller waits for. An inline, on-commit or eager receiver that fires an event waits
-// for that event's receivers in turn, so a cycle would use ever more memory and never return.
+// Limits chains of inline, on-commit and eager receivers, each of which fires the next one's event. They run in the
+// firing process, so a cycle would use ever more memory, or keep a transaction or the outbox from ending.
 //
-// A long chain may still end, so reaching a limit only logs a warning, unless `stopCycles` is set. A refused eager step
-// stays owed, but another step's work is lost. So the others count only the steps since the last eager one, which lets
-// the eager step of a mixed cycle reach the limit first.
+// A refused eager step stays owed, but another step's work is lost. So the others have a higher limit and count only
+// the steps since the last eager one, which lets the eager step of a mixed cycle reach its limit first.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
@@ -12,15 +11,18 @@ import { warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
-/** The most steps that may wait for one another. */
-export const MAX_CHAIN_DEPTH = 1_000;
-
-// A cycle that fires several events at once fills the memory long before it is deep. So steps that repeat their
-// receiver for the tenth time are also limited in number. Shallow or sequential fan-out is not.
-const DEEP_REPEATS = 10;
-const MAX_DEEP_STEPS = 10_000;
+/** The most steps in a chain. High enough for a receiver that pages through work. */
+export const MAX_STEPS = 10_000;
 /** An eager step holds a whole pipeline, and refusing it only leaves its work to the relay. */
-const MAX_DEEP_EAGER_STEPS = 1_000;
+const MAX_EAGER_STEPS = 1_000;
+/** Each statement gets slower with the number of savepoints around it. */
+const MAX_SAVEPOINTS = 1_000;
+
+/**
+ * A cycle that fires several events at once fills the memory long before it is deep. So the limit also applies to the
+ * number of unfinished steps that have repeated their receiver this often. Shallow or sequential fan-out is not limited.
+ */
+const DEEP_REPEATS = 10;
 
 /** The most steps that an error lists. */
 const MAX_NAMED_STEPS = 10;
@@ -38,52 +40,112 @@ interface Chain {
   cycle: string | undefined;
 }
 
-const currentStep = new AsyncLocalStorage<ChainStep | undefined>();
+/** Options of {@linkcode ChainStep}. */
+interface StepOptions {
+  /** The step that fired the event. */
+  readonly caller: ChainStep | undefined;
+  /** The transaction of an inline receiver. */
+  readonly transaction?: Waiter;
+  readonly isEager?: boolean;
+  /** How many events of this name wait for their post-commit work together with this one. */
+  readonly waiting?: number;
+}
 
-/** One call of a receiver, as the next step of the chain that the current code belongs to. */
+const currentStep = new AsyncLocalStorage<ChainStep>();
+
+/** One call of a receiver in a chain. */
 export class ChainStep {
   /** Why this step must not run, if so. It has already been logged. */
   readonly refusal: RangeError | undefined;
   readonly #name: string;
+  readonly #caller: ChainStep | undefined;
   readonly #transaction: Waiter | undefined;
-  readonly #chain: Chain;
-  readonly #isDeep: boolean;
   readonly #isEager: boolean;
-  #caller = currentStep.getStore();
-  #isRunning = false;
+  readonly #chain: Chain;
+  readonly #depth: number;
+  readonly #depthSinceEager: number;
+  /** How many of the inline steps up to this one run in a savepoint that their caller set. */
+  readonly #savepoints: number = 0;
+  /** How many of its callers ran the same receiver for the same event name. */
+  readonly #repeats: number;
+  #holds = 0;
 
-  constructor(
-    core: Core,
-    name: string,
-    { transaction, isEager = false }: { transaction?: Waiter; isEager?: boolean } = {},
-  ) {
+  constructor(core: Core, name: string, options: StepOptions) {
+    const { transaction, isEager = false, waiting = 0 } = options;
+    const caller = this.#caller = core.settings.stopCycles ? options.caller : undefined;
     this.#name = name;
     this.#transaction = transaction;
     this.#isEager = isEager;
-    const callers = ChainStep.#waitingFor(this);
-    const repeats = callers.filter((caller) => caller.#name === name).length;
-    const previous = callers.find((caller) => caller.#isEager === isEager);
-    const chain = previous ? previous.#chain : { deepStarted: 0, deepRunning: 0, cycle: undefined };
-    this.#chain = chain;
-    this.#isDeep = repeats >= DEEP_REPEATS;
-    const unfinished = Math.max(chain.deepRunning, Math.min(chain.deepStarted, transaction?.pendingCount ?? 0));
-    const maxUnfinished = isEager ? MAX_DEEP_EAGER_STEPS : MAX_DEEP_STEPS;
-    const isAtLimit = callers.length >= MAX_CHAIN_DEPTH || this.#isDeep && unfinished >= maxUnfinished;
+    this.#depth = caller ? caller.#depth + 1 : 1;
+    this.#depthSinceEager = isEager ? 0 : caller ? caller.#depthSinceEager + 1 : 1;
+    if (transaction && caller && caller.#transaction) {
+      this.#savepoints = caller.#savepoints + (transaction === caller.#transaction ? 0 : 1);
+    }
+    const twin = this.#findCaller((step) => step.#name === name);
+    this.#repeats = twin ? twin.#repeats + 1 : 0;
+    const previous = this.#findCaller((step) => step.#isEager === isEager);
+    this.#chain = previous ? previous.#chain : { deepStarted: 0, deepRunning: 0, cycle: undefined };
     // Only a receiver that repeats is part of the cycle. Others still get their events.
-    if (repeats === 0) return;
-    if (isAtLimit && chain.cycle === undefined) {
-      const names = [name, ...callers.map((caller) => caller.#name)];
-      chain.cycle = describeCycle(names);
-      if (!core.settings.stopCycles) warnOfCycle(core, names);
+    if (twin === undefined) return;
+    if (this.#isOverLimit(waiting)) this.#chain.cycle ??= describeCycle(this.#names());
+    if (this.#chain.cycle === undefined) return;
+    this.refusal = new RangeError(`Cannot continue ${this.#chain.cycle}`);
+    this.#logRefusal(core, this.refusal);
+  }
+
+  /**
+   * The unfinished step that the current code belongs to. So a receiver that fires from a timer, after it has returned,
+   * begins a new chain.
+   */
+  static current(): ChainStep | undefined {
+    const step = currentStep.getStore();
+    return step && (step.#holds > 0 || step.#transaction?.pendingCount) ? step : undefined;
+  }
+
+  /** Runs the step's work. The receivers that it causes become the next steps. */
+  async run<R>(work: () => R): Promise<Awaited<R>> {
+    if (this.#isDeep) this.#chain.deepStarted++;
+    const release = this.hold();
+    try {
+      return await currentStep.run(this, work);
+    } finally {
+      release();
     }
-    if (chain.cycle === undefined) return;
-    if (core.settings.stopCycles) {
-      this.refusal = new RangeError(`Cannot continue ${chain.cycle}`);
-      this.#logRefusal(core, this.refusal);
-    } else {
-      // Later steps skip the callers counted so far, or a long chain would take quadratic time.
-      this.#caller = callers.at(-1)!.#caller;
+  }
+
+  /** Keeps the step unfinished until the result is called, as for a transaction that its receiver may not await. */
+  hold(): () => void {
+    if (this.#holds++ === 0 && this.#isDeep) this.#chain.deepRunning++;
+    return () => {
+      if (--this.#holds === 0 && this.#isDeep) this.#chain.deepRunning--;
+    };
+  }
+
+  get #isDeep(): boolean {
+    return this.#repeats >= DEEP_REPEATS;
+  }
+
+  #isOverLimit(waiting: number): boolean {
+    const [depth, limit] = this.#isEager ? [this.#depth, MAX_EAGER_STEPS] : [this.#depthSinceEager, MAX_STEPS];
+    if (depth > limit || this.#savepoints >= MAX_SAVEPOINTS) return true;
+    const { deepStarted, deepRunning } = this.#chain;
+    const unawaited = Math.min(deepStarted, this.#transaction?.pendingCount ?? 0);
+    return this.#isDeep && Math.max(deepRunning, unawaited, waiting) >= limit;
+  }
+
+  /** Searches the callers that count toward this step's limit, nearest first. */
+  #findCaller(matches: (step: ChainStep) => boolean): ChainStep | undefined {
+    for (let step = this.#caller; step && (this.#isEager || !step.#isEager); step = step.#caller) {
+      if (matches(step)) return step;
     }
+    return undefined;
+  }
+
+  /** The names of this step and its callers, nearest first. */
+  #names(): string[] {
+    const names = [this.#name];
+    for (let step = this.#caller; step; step = step.#caller) names.push(step.#name);
+    return names;
   }
 
   /**
@@ -98,56 +160,6 @@ export class ChainStep {
       else log.error("an on-commit receiver was skipped ({what}). {reason}", properties);
     });
   }
-
-  /** Runs the step's work. The receivers that it causes become the next steps. */
-  async run<R>(work: () => R): Promise<Awaited<R>> {
-    this.#isRunning = true;
-    if (this.#isDeep) {
-      this.#chain.deepStarted++;
-      this.#chain.deepRunning++;
-    }
-    try {
-      return await currentStep.run(this, work);
-    } finally {
-      this.#isRunning = false;
-      if (this.#isDeep) this.#chain.deepRunning--;
-    }
-  }
-
-  /**
-   * Lists the callers that still wait for a step, nearest first, and unlinks the rest. So a receiver that fires from a
-   * timer, after it has returned, begins a new chain.
-   */
-  static #waitingFor(last: ChainStep): ChainStep[] {
-    const callers: ChainStep[] = [];
-    let step = last;
-    while (step.#caller && (step.#caller.#isRunning || step.#caller.#transaction?.pendingCount)) {
-      step = step.#caller;
-      if (step.#isEager && !last.#isEager) return callers;
-      callers.push(step);
-    }
-    step.#caller = undefined;
-    return callers;
-  }
-}
-
-/** Warns once per cycle, given its steps' names from the last to the first. */
-function warnOfCycle(core: Core, names: readonly string[]): void {
-  // The same cycle may next reach the limit at another of its steps, so every step that repeats is remembered.
-  const repeated = names.filter((name, index) => names.lastIndexOf(name) > index);
-  for (const name of repeated) {
-    warnOnce(core, "cycle", name, () => {
-      if (name !== repeated[0]) return;
-      log.warn("the process may run out of memory in {what}. To stop such cycles, use the setting stopCycles: true", {
-        what: describeCycle(names),
-      });
-    });
-  }
-}
-
-/** Starts work that the current receiver does not wait for. */
-export function outsideChain<R>(work: () => R): R {
-  return currentStep.getStore() === undefined ? work() : currentStep.run(undefined, work);
 }
 
 /** How an error names a receiver's call. */

@@ -38,7 +38,7 @@ export type FireInto = Tx | DeliveryContext | BatchDelivery | Outbox;
  * @throws {PayloadRefused} when the payload is not JSON or does not match the schema; nothing was written
  * @throws {DuplicateEvent} when the dedupe key is taken; nothing was written
  * @throws {TypeError} for an event that this outbox does not declare; nothing was written
- * @throws {RangeError} with `stopCycles`, when inline receivers fire in a long cycle; the transaction cannot commit
+ * @throws {RangeError} when inline receivers fire in a long cycle; the transaction cannot commit
  * @throws whatever an inline receiver throws: a veto, after which the transaction cannot commit
  *
  * @example In a transaction of the outbox

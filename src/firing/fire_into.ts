@@ -130,6 +130,7 @@ export function registerAfterCommit(
     owed: isOwed,
     isRouted,
     firedIn: scope.storageTx,
+    caller: eagerKeys || onCommit ? ChainStep.current() : undefined,
     eagerKeys: eagerKeys ?? NONE,
     onCommit: onCommit ?? NONE,
   });
@@ -145,7 +146,10 @@ export async function runInline(scope: TxScope, { row, receivers, decoded }: Pre
   for (const receiver of receivers) {
     if (receiver.policy.mode !== "inline") continue;
     try {
-      const step = new ChainStep(scope.core, stepName(row.name, receiver.key), { transaction: scope });
+      const step = new ChainStep(scope.core, stepName(row.name, receiver.key), {
+        caller: ChainStep.current(),
+        transaction: scope,
+      });
       if (step.refusal) throw step.refusal;
       await step.run(() => new InlineContext(scope.core, row, receiver.key, scope).run(receiver, decoded));
     } catch (veto) {

@@ -2,6 +2,7 @@ import type { Core } from "../core.ts";
 import { captureContext } from "../util/async_context.ts";
 import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
 import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
+import { ChainStep } from "./chain.ts";
 import { enclosingHolders, nestedTransaction } from "./nested_transaction.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
@@ -61,6 +62,7 @@ async function commit<R, Client>(
   const current = withTransaction(core as Core);
   // An application's wrapper may send each statement to the transaction in whose async context it is made.
   const outside = core.prepareEager && captureContext();
+  const releaseStep = ChainStep.current()?.hold();
   try {
     return await core.storage.transaction(async (storageTx) => {
       const scope = new TxScope(core as Core, storageTx);
@@ -75,6 +77,7 @@ async function commit<R, Client>(
     // Tasks that outlive the transaction still see this object.
     current.transaction.open = false;
     current.transaction.held = undefined;
+    releaseStep?.();
     onEnded?.();
   }
 }

@@ -95,7 +95,7 @@ describe("settings", () => {
       payload: { maxBytes: 1_048_576, maxDepth: 64 },
       afterCommit: "await",
       warnOutsideTransaction: true,
-      stopCycles: false,
+      stopCycles: true,
       logErrorDetails: undefined,
     });
   });

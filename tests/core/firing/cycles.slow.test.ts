@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  createOutbox,
   deliverPending,
   type DeliveryContext,
   drainOutbox,
@@ -9,8 +10,12 @@ import {
   type Outbox,
   receiver,
 } from "../../../mod.ts";
+import { fireSync, sqliteStorage } from "../../../src/sqlite.ts";
 import { upTo } from "../../suite/outbox/given.ts";
-import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, recordLogsOf, stopCycles } from "./cycles.ts";
+import { builtinDrivers } from "../../suite/storage/open_builtin_sqlite.ts";
+import { temporaryFile } from "../../support/databases.ts";
+import { turn, waitFor } from "../../support/wait_for.ts";
+import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, recordLogsOf } from "./cycles.ts";
 
 async function owed({ storage }: Outbox): Promise<number> {
   return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
@@ -18,6 +23,7 @@ async function owed({ storage }: Outbox): Promise<number> {
 
 describe("a cycle of receivers", () => {
   const ways: Record<string, (ctx: DeliveryContext) => unknown> = {
+    "does not await its fire": (ctx) => void fire(ctx, ping),
     "fires into its transaction": async (ctx) => fire(await ctx.transaction(), ping),
     "fires in a savepoint": async (ctx) => (await ctx.transaction()).savepoint((tx) => fire(tx, ping)),
     "fires again after the error": (ctx) => fire(ctx, ping).catch(() => fire(ctx, ping)),
@@ -34,47 +40,22 @@ describe("a cycle of receivers", () => {
       receiver(Ping, "echo", () => outbox.transaction((tx) => fireAll(tx, [ping, ping])), onCommit),
       receiver(Ping, "watch", () => void seen++, onCommit),
       receiver(Ping, "durable", () => {}),
-    ], stopCycles);
+    ]);
     const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
-    assert.deepEqual([seen, await owed(outbox)], [2001, 2001]);
+    assert.deepEqual([seen, await owed(outbox)], [20_001, 20_001]);
     assert.deepEqual(logs.lines("error", "firing").map((line) => CYCLE.test(line)), [true]);
   });
 
-  it("finishes a deep tree of concurrent inline calls by default, with one warning", async () => {
+  it("finishes a deep tree of concurrent inline calls with stopCycles: false", async () => {
     let leaves = 0;
     await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
       if (depth === 14) return void leaves++;
       await Promise.all(upTo(2).map(() => fire(ctx, Ping({ depth: depth + 1 }))));
-    }, { mode: "inline" })]);
+    }, { mode: "inline" })], { stopCycles: false });
     const logs = await recordLogsOf(outbox);
     await fire(outbox, Ping({ depth: 0 }));
-    assert.equal(leaves, 2 ** 14);
-    assert.deepEqual(logs.problems().map((line) => CYCLE.test(line)), [true]);
-  });
-
-  it("warns once by default, wherever the cycle begins", async () => {
-    await using outbox = open([
-      receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), onCommit),
-      receiver(Pong, "answer", ({ depth }, ctx) => depth < 510 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
-    ]);
-    const logs = await recordLogsOf(outbox);
-    await fire(outbox, ping);
-    await fire(outbox, Pong({ depth: 1 }));
-    assert.deepEqual(logs.problems().map((line) => line.includes("stopCycles")), [true]);
-  });
-
-  it("warns by default of a second cycle, even in a receiver that led to the first", async () => {
-    await using outbox = open([
-      receiver(Ping, "echo", ({ depth }, ctx) => depth < 1010 && fire(ctx, Ping({ depth: depth + 1 })), onCommit),
-      receiver(Pong, "answer", ({ depth }, ctx) => {
-        return depth < 1010 && fire(ctx, depth === 0 ? ping : Pong({ depth: depth + 1 }));
-      }, onCommit),
-    ]);
-    const logs = await recordLogsOf(outbox);
-    await fire(outbox, Pong({ depth: 0 }));
-    await fire(outbox, Pong({ depth: 1 }));
-    assert.deepEqual(logs.problems().map((line) => /receiver "(\w+)"/.exec(line)?.[1]), ["echo", "answer"]);
+    assert.deepEqual([leaves, logs.problems()], [2 ** 14, []]);
   });
 
   it("logs each skipped receiver once, whichever path leads to it", async () => {
@@ -82,7 +63,7 @@ describe("a cycle of receivers", () => {
     await using outbox = open([
       receiver(Ping, "echo", (payload, ctx) => fire(ctx, next(payload)), onCommit),
       receiver(Pong, "answer", (_, ctx) => fire(ctx, ping), onCommit),
-    ], stopCycles);
+    ]);
     const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     next = Pong;
@@ -96,7 +77,7 @@ describe("a cycle of receivers", () => {
     let reached = 0;
     await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
       if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
-    }, { eager: true })], stopCycles);
+    }, { eager: true })]);
     const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
     assert.deepEqual([reached, await owed(outbox)], [1000, 1]);
@@ -112,7 +93,7 @@ describe("a cycle of receivers", () => {
       receiver(Pong, "answer", async ({ depth }, ctx) => {
         if ((reached = depth) < 510) await fire(ctx, Ping({ depth: depth + 1 }));
       }, { eager: true }),
-    ], stopCycles);
+    ]);
     await fire(outbox, ping);
     assert.deepEqual([reached, await owed(outbox)], [500, 1]);
     await deliverPending(outbox);
@@ -122,7 +103,6 @@ describe("a cycle of receivers", () => {
   it("returns if an eager receiver fires two events", async () => {
     await using outbox = open(
       [receiver(Ping, "echo", (_, ctx) => fireAll(ctx, [ping, ping]), { eager: true })],
-      stopCycles,
     );
     await fire(outbox, ping);
     assert.ok(await owed(outbox) > 0);
@@ -130,18 +110,16 @@ describe("a cycle of receivers", () => {
 
   for (const eager of [false, true]) {
     for (const mode of ["inline", "on-commit", "durable"] as const) {
-      it(`is named but drained to its end, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
+      it(`is drained to its end if it has one, with modes ${eager ? "eager" : "durable"} and ${mode}`, async () => {
         let reached = 0;
         await using outbox = open([
           receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), { eager }),
           receiver(Pong, "answer", async ({ depth }, ctx) => {
             if ((reached = depth) < 1010) await fire(ctx, Ping({ depth: depth + 1 }));
           }, { mode }),
-        ], stopCycles);
-        const logs = await recordLogsOf(outbox);
+        ]);
         await fire(outbox, ping);
         await drainOutbox(outbox);
-        assert.match(logs.problems().join(), /cycle of receivers .*receiver "(echo|answer)"/);
         assert.equal(reached, 1010);
       });
     }
@@ -154,23 +132,76 @@ describe("a cycle of receivers", () => {
       await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
         calls++;
         if (depth === 1) await Promise.all(upTo(width).map(() => fire(ctx, Ping({ depth: 2 }))));
-      }, { mode })], { ...stopCycles, batchSize: 1 });
+      }, { mode })], { batchSize: 1 });
       await fire(outbox, ping);
       await drainOutbox(outbox);
       assert.equal(calls, width + 1);
     });
   }
 
-  for (const afterCommit of ["await", "background"] as const) {
-    it(`goes on if no caller waits for it, with afterCommit "${afterCommit}"`, async () => {
-      const done = Promise.withResolvers<void>();
-      await using outbox: Outbox = open([receiver(Ping, "echo", ({ depth }): unknown => {
-        const next = () => fire(outbox, Ping({ depth: depth + 1 }));
-        if (depth === 1100) return done.resolve();
-        return afterCommit === "await" ? void setTimeout(next) : next().then(() => done.promise);
-      }, onCommit)], { ...stopCycles, afterCommit });
+  for (const width of [1, 2]) {
+    const echo = (_: unknown, ctx: DeliveryContext) => fireAll(ctx, upTo(width).map(() => ping));
+
+    it(`fails drainOutbox, if a durable receiver fires ${width} of its events`, async () => {
+      await using outbox = open([receiver(Ping, "echo", echo)]);
       await fire(outbox, ping);
-      await done.promise;
+      await assert.rejects(drainOutbox(outbox), { name: "RangeError", message: CYCLE });
+      assert.ok(await owed(outbox) > 0);
     });
+
+    const unawaited: Record<string, () => Outbox> = {
+      "runs in the background": () => open([receiver(Ping, "echo", echo, onCommit)], { afterCommit: "background" }),
+      "does not await its fire": () =>
+        open([receiver(Ping, "echo", (_, ctx) => upTo(width).forEach(() => fire(ctx, ping)), onCommit)]),
+    };
+    for (const [way, openOutbox] of Object.entries(unawaited)) {
+      it(`stops an on-commit receiver that fires ${width} of its events and ${way}`, async () => {
+        await using outbox = openOutbox();
+        const logs = await recordLogsOf(outbox);
+        await fire(outbox, ping);
+        await waitFor(() => CYCLE.test(logs.lines("error", "firing").join()), { what: "the end of the cycle" });
+        // Waits behind the fires that were already queued.
+        await outbox.transaction(() => {});
+      });
+    }
   }
+
+  it("stops an on-commit receiver that fires two events with fireSync", async () => {
+    await using file = temporaryFile();
+    const connect = () => {
+      const db = builtinDrivers[0].connect(file.path);
+      db.exec("pragma synchronous = off");
+      return db;
+    };
+    using db = connect();
+    const echo = (): void => {
+      db.exec("begin");
+      for (const _ of upTo(2)) fireSync(outbox, db, ping);
+      db.exec("commit");
+    };
+    const receivers = [receiver(Ping, "echo", echo, onCommit)];
+    await using outbox: Outbox = createOutbox({ storage: sqliteStorage(connect), receivers });
+    await outbox.storage.migrate();
+    const logs = await recordLogsOf(outbox);
+    echo();
+    await waitFor(() => CYCLE.test(logs.lines("error", "firing").join()), { what: "the end of the cycle" });
+  });
+
+  it("ends deliverPending, and leaves the next step owed", async () => {
+    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping))]);
+    const logs = await recordLogsOf(outbox);
+    await fire(outbox, ping);
+    assert.deepEqual([await deliverPending(outbox), await owed(outbox)], [{ succeeded: 10_001 }, 1]);
+    assert.match(logs.lines("warning", "delivery").join(), CYCLE);
+  });
+
+  it("goes on if a receiver schedules its next run with a timer", async () => {
+    const done = Promise.withResolvers<void>();
+    await using outbox: Outbox = open([receiver(Ping, "echo", ({ depth }) => {
+      if (depth === 10_010) done.resolve();
+      else void turn().then(() => fire(outbox, Ping({ depth: depth + 1 })));
+    }, onCommit)]);
+    await fire(outbox, ping);
+    await done.promise;
+  });
 });

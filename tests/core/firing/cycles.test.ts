@@ -1,35 +1,31 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { consumer, fire, fireAll, handle, receiveMessage, receiver } from "../../../mod.ts";
-import { assertRollsBack, CYCLE, open, Ping, ping, recordLogsOf, stopCycles } from "./cycles.ts";
+import { consumer, drainOutbox, fire, fireAll, handle, receiveMessage, receiver } from "../../../mod.ts";
+import { assertRollsBack, CYCLE, open, Ping, ping, recordLogsOf } from "./cycles.ts";
 
-describe("by default, a long chain runs to its end with one warning", () => {
-  for (const mode of ["inline", "on-commit", "eager"] as const) {
-    it(`if its receiver is ${mode}`, async () => {
+describe("a receiver that pages through work runs to its end", () => {
+  for (const mode of ["inline", "on-commit", "durable"] as const) {
+    it(`if it is ${mode}`, async () => {
       let reached = 0;
       await using outbox = open([receiver(Ping, "echo", async ({ depth }, ctx) => {
         if ((reached = depth) < 1100) await fire(ctx, Ping({ depth: depth + 1 }));
-      }, mode === "eager" ? { eager: true } : { mode })]);
+      }, { mode })]);
       const logs = await recordLogsOf(outbox);
       await fire(outbox, ping);
-      assert.equal(reached, 1100);
-      const [warning, ...others] = logs.problems();
-      assert.match(warning!, CYCLE);
-      assert.match(warning!, /^warning: .* stopCycles: true$/);
-      assert.deepEqual(others, []);
+      await drainOutbox(outbox);
+      assert.deepEqual([reached, logs.problems()], [1100, []]);
     });
   }
 });
 
-describe("with stopCycles, a cycle rolls back if an inline receiver", () => {
+describe("a cycle rolls back if an inline receiver", () => {
   it("fires into its context", () => assertRollsBack((ctx) => fire(ctx, ping)));
   it("fires two events", () => assertRollsBack((ctx) => fireAll(ctx, [ping, ping])));
-  it("does not await its fire", () => assertRollsBack((ctx) => void fire(ctx, ping)));
 });
 
-describe("with stopCycles, the log", () => {
+describe("the log", () => {
   it("names an inline cycle that fails a consumer's handler, once", async () => {
-    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping), { mode: "inline" })], stopCycles);
+    await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping), { mode: "inline" })]);
     const logs = await recordLogsOf(outbox);
     const pings = consumer("pings", { outbox, handlers: { ping: handle(Ping, (_, ctx) => fire(ctx, ping)) } });
     for (const id of [crypto.randomUUID(), crypto.randomUUID()]) {

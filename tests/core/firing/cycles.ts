@@ -19,7 +19,6 @@ export const ping = Ping({ depth: 1 });
 export const CYCLE =
   /cycle of receivers after \d+ steps: event "ping" -> receiver "echo" -> and so on\. Fire only when/;
 export const onCommit = { mode: "on-commit" } as const;
-export const stopCycles = { stopCycles: true };
 
 export function open(receivers: Receiver[], settings: CreateOutboxOptions["settings"] = {}): Outbox {
   const storage = libsqlStorage(createClient({ url: ":memory:" }));
@@ -35,9 +34,9 @@ export async function recordLogsOf({ storage }: Outbox): Promise<Logs> {
   return await recordLogs();
 }
 
-/** Checks that, with `stopCycles`, an inline receiver's cycle is named and commits nothing. */
+/** Checks that an inline receiver's cycle is named and commits nothing. */
 export async function assertRollsBack(echo: (ctx: DeliveryContext) => unknown): Promise<void> {
-  await using outbox = open([receiver(Ping, "echo", (_, ctx) => echo(ctx), { mode: "inline" })], stopCycles);
+  await using outbox = open([receiver(Ping, "echo", (_, ctx) => echo(ctx), { mode: "inline" })]);
   await assert.rejects(fire(outbox, ping), { name: "RangeError", message: CYCLE });
   assert.deepEqual(await outbox.storage.findEvents({}), []);
 }

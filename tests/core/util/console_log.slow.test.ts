@@ -5,10 +5,5 @@ import { printed } from "./printed.ts";
 it("does not take a second cycle of receivers for a repeat of the first", async () => {
   const lines = (await printed("cycles")).filter((line) => line.includes("cycle of receivers"));
   const named = lines.map((line) => /^owed (\w+): .*?event "(\w+)"/.exec(line)?.slice(1).join(" "));
-  assert.deepEqual(named, ["warning first", "warning second", "error first", "error second"]);
-});
-
-it("prints the cycle of each outbox that is drained", async () => {
-  const lines = (await printed("drains")).filter((line) => line.includes("drainOutbox may never return"));
-  assert.deepEqual(lines.map((line) => /event "(\w+)"/.exec(line)?.[1]), ["first", "second"]);
+  assert.deepEqual(named, ["error first", "error second"]);
 });

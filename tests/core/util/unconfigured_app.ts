@@ -59,33 +59,11 @@ const scenarios: Record<string, () => unknown> = {
   async cycles() {
     const { event, fire, receiver } = await import("../../../mod.ts");
     const { onCommit, open } = await import("../firing/cycles.ts");
-    for (const stopCycles of [false, true]) {
-      const events = ["first", "second"].map((name) => event<{ depth: number }>(name));
-      await using outbox = open(
-        events.map((Step) =>
-          receiver(
-            Step,
-            `${Step.name}.echo`,
-            ({ depth }, ctx) => depth < 1010 && fire(ctx, Step({ depth: depth + 1 })),
-            onCommit,
-          )
-        ),
-        { stopCycles },
-      );
-      for (const Step of events) await fire(outbox, Step({ depth: 1 }));
-    }
-  },
-  async drains() {
-    const { drainOutbox, event, fire, receiver } = await import("../../../mod.ts");
-    const { open } = await import("../firing/cycles.ts");
-    for (const name of ["first", "second"]) {
-      const Step = event<{ depth: number }>(name);
-      await using outbox = open([
-        receiver(Step, "echo", ({ depth }, ctx) => depth < 1010 && fire(ctx, Step({ depth: depth + 1 }))),
-      ]);
-      await fire(outbox, Step({ depth: 1 }));
-      await drainOutbox(outbox);
-    }
+    const events = ["first", "second"].map((name) => event<null>(name));
+    await using outbox = open(
+      events.map((Step) => receiver(Step, `${Step.name}.echo`, (_, ctx) => fire(ctx, Step(null)), onCommit)),
+    );
+    for (const Step of events) await fire(outbox, Step(null));
   },
   async failures() {
     const { createOutbox, event, fire, receiver, runRelay } = await import("../../../mod.ts");
