@@ -9,8 +9,4 @@ import { sendReceipt } from "./receipts.ts";
 export const outbox = createOutbox({
   storage: postgresStorage(process.env.DATABASE_URL, { driver: postgres }),
   receivers: [awardPoints, sendReceipt],
-  settings: {
-    // Ends a loop of receivers that fire each other's events, which could otherwise freeze the server.
-    stopCycles: true,
-  },
 });
