@@ -139,8 +139,7 @@ export interface ConsumerOptions<Client = unknown> {
   readonly decode?: MessageDecoder;
   /**
    * Says that the handlers expect a decimal with more digits than a number holds, such as `33.3333333333333333`, as
-   * text. Default false: a field whose schema takes only a number gets the nearest one, and without a schema the
-   * message is refused.
+   * text. Default false: a message with one is refused unless the event's schema accepts the text. None is rounded.
    */
   readonly exactDecimals?: boolean;
   /**

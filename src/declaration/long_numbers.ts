@@ -1,15 +1,14 @@
 /**
  * Decodes JSON from SQL or another service that has numbers with more digits than a JavaScript number holds.
  *
- * The event's upgrade and schema get such a number as text. A field that takes only a number gets the nearest one, if
- * that is as good: an average, but not an id. The payload is refused if the declaration rejects the text, or accepts it
- * but mistakes it, as `z.number().catch(0)` and an upgrade's `a + b` do.
+ * Such a number is never rounded, because owed cannot tell an amount from an average. The event's upgrade and schema
+ * get its text. The payload is refused if they reject the text, or accept it but mistake it, as `z.number().catch(0)`
+ * and an upgrade's `a + b` do.
  *
  * @module
  */
 import { isDeepStrictEqual } from "node:util";
-import { isRoundable } from "../util/exact_json.ts";
-import { applyUpgrade, decodeJson, PayloadUndecodable, requireConversion } from "./codec.ts";
+import { decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
 import {
@@ -51,25 +50,17 @@ export async function decodeLongNumbers(event: AnyEventDefinition, quoted: Quote
   throw new PayloadUndecodable(event.name, "", `${reason}: ${ADVICE}`);
 }
 
-/** Offers the schema each long number as text, and then the nearest number wherever it has rejected the text. */
-async function decodeText(event: AnyEventDefinition, quoted: QuotedPayload): Promise<unknown> {
-  const { version, longNumbers, exactDecimals } = quoted;
-  requireConversion(event, version);
-  let payload = applyUpgrade(event, copyOf(quoted.payload) as Json, version);
-  for (let tries = 1;; tries++) {
-    try {
-      return await decodeJson(event, copyOf(payload) as Json, event.version);
-    } catch (error) {
-      const rejected = rejectedPaths(error)
-        .map((path) => pathsWhere(valueAt(payload, path), (value) => longNumbers.has(value as string), path))
-        .filter((paths) => paths.length > 0);
-      if (rejected.length === 0) throw error;
-      const textAt = (path: Path): string => valueAt(payload, path) as string;
-      // A union names only the object that it rejects. Of several long numbers in that, some may be wanted as text.
-      const roundable = rejected.filter((paths) => paths.length === 1 && isRoundable(textAt(paths[0]!))).flat();
-      if (exactDecimals || roundable.length === 0 || tries === MAX_TRIES) throw withAdvice(event, error);
-      payload = replaced(payload, roundable, (path) => Number(textAt(path)));
-    }
+/** Decodes the payload, and explains a rejection that concerns the text of a long number. */
+async function decodeText(
+  event: AnyEventDefinition,
+  { payload, version, longNumbers }: QuotedPayload,
+): Promise<unknown> {
+  try {
+    return await decodeJson(event, copyOf(payload) as Json, version);
+  } catch (error) {
+    const isLong = (value: unknown): boolean => longNumbers.has(value as string);
+    const isAboutLong = rejectedPaths(error).some((path) => pathsWhere(valueAt(payload, path), isLong).length > 0);
+    throw isAboutLong ? withAdvice(event, error) : error;
   }
 }
 

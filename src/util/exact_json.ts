@@ -27,16 +27,6 @@ export function quoteInexactNumbers(json: string, fromDoubles = false, quoted?: 
   });
 }
 
-/**
- * Whether the nearest number can stand for a long literal where only a number is accepted. That is so for a fraction,
- * such as an average, unless it is large enough to lose cents. It is also so for a float that `jsonb` has written out,
- * such as 6.02e23, if it is too large to be a 64-bit id.
- */
-export function isRoundable(literal: string): boolean {
-  const size = Math.abs(Number(literal));
-  return size < 1e13 || (size > 2 ** 64 && significantDigits(literal) === significantDigits(String(size)));
-}
-
 /** Whether parsing the literal as a JavaScript number loses nothing. */
 function fitsDouble(literal: string, fromDoubles: boolean): boolean {
   const value = Number(literal);

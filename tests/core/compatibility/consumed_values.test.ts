@@ -63,7 +63,7 @@ describe("a long decimal", () => {
   const expected = { score: ROUNDED, price: THIRD };
   const REFUSED = /refused: .* more digits than JavaScript holds.*send it as text/;
 
-  it("keeps its digits unless the schema takes only a number, in every format", async () => {
+  it("keeps its digits or is refused, in every format", async () => {
     const formats = [
       own(THIRD),
       raw(`{"specversion":"1.0","data":${THIRD}}`),
@@ -73,7 +73,7 @@ describe("a long decimal", () => {
     ];
     for (const message of formats) {
       await assert.rejects(received(message), REFUSED);
-      assert.equal(await received(message, { schema: z.number() }), ROUNDED);
+      await assert.rejects(received(message, { schema: z.number() }), REFUSED);
       for (const schema of [z.coerce.string(), z.number().or(z.string()), z.unknown(), z.string().catch("")]) {
         assert.equal(await received(message, { schema }), THIRD);
       }

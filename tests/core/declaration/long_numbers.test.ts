@@ -30,6 +30,8 @@ describe("a long decimal from SQL", () => {
     "no schema": undefined,
     "z.any()": z.any(),
     "z.json()": z.json(),
+    "z.number()": z.number().max(100).nullable(),
+    "v.number()": v.number(),
     "a union": z.union([z.string(), z.number()]),
     "a union of Valibot": v.union([v.string(), v.number()]),
     "an asynchronous schema": z.any().refine(() => Promise.resolve(true)),
@@ -51,24 +53,14 @@ describe("a long decimal from SQL", () => {
     "z.coerce.string()": [z.coerce.string(), NET],
     "a transform that reads both alike": [z.any().transform((net) => new Amount(String(net))), new Amount(NET)],
     "z.coerce.number(), which rounds it": [z.coerce.number(), Number(NET)],
-    "z.number(), as the nearest number": [z.number().max(100).nullable(), Number(NET)],
-    "v.number(), as the nearest number": [v.number(), Number(NET)],
   };
   for (const [name, [schema, expected]] of Object.entries(accepting)) {
     it(`is accepted with ${name}`, async () => assert.deepEqual(await read(NET, { schema }), expected));
   }
 
-  it("is a number only in the fields that take nothing else, also after an upgrade", async () => {
-    const schema = z.array(z.object({ exact: z.coerce.string(), mean: z.number() }));
-    const upgrade = (nets: unknown[]) => nets.map((net) => ({ exact: net, mean: net }));
-    const lines = await read(`[${Array(40).fill(NET)}]`, { version: 2, upgrade, schema });
-    assert.deepEqual(lines, Array(40).fill({ exact: NET, mean: Number(NET) }));
-  });
-
-  it("is a number in a union of objects, unless that could round another field", async () => {
-    const schema = z.union([z.object({ mean: z.number(), exact: z.coerce.string() }), z.null()]);
-    assert.deepEqual(await read(`{"mean":${NET},"exact":1}`, { schema }), { mean: Number(NET), exact: "1" });
-    await assert.rejects(read(`{"mean":${NET},"exact":${NET}}`, { schema }), REFUSED);
+  it("is refused with advice in a union of objects", async () => {
+    const schema = z.union([z.object({ mean: z.number() }), z.null()]);
+    await assert.rejects(read(`{"mean":${NET}}`, { schema }), REFUSED);
   });
 
   it("is refused with z.number() if the nearest number would lose cents or units", async () => {
@@ -103,13 +95,9 @@ describe("a large integer from SQL", () => {
   });
 
   it("is refused by a schema that needs a number", async () => {
-    for (const integer of [ID, ROUND_ID, `${ID}${ID}`]) {
+    for (const integer of [ID, ROUND_ID, MOLE]) {
       await assert.rejects(read(integer, { schema: z.number() }), REFUSED);
     }
-  });
-
-  it("is a number for z.number() if it is a float that is too large to be an id", async () => {
-    assert.equal(await read(MOLE, { schema: z.number() }), 6.02e23);
   });
 
   it("is refused if it would become a fallback, or be concatenated", async () => {
@@ -119,7 +107,7 @@ describe("a large integer from SQL", () => {
   });
 
   it("may be text or a number beside an average", async () => {
-    const schema = z.object({ id: z.number().or(z.string().transform(BigInt)), mean: z.number() });
+    const schema = z.object({ id: z.number().or(z.string().transform(BigInt)), mean: z.coerce.number() });
     assert.deepEqual(await read(`{"id":${ID},"mean":${NET}}`, { schema }), { id: BigInt(ID), mean: Number(NET) });
   });
 
