@@ -21,6 +21,9 @@ export const sqliteMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sqlite/drivers/libsql_transaction.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
     ["libSQL driver: a commit waits for an unawaited fire", "if (writes.size > 0)", "if (false)", "did not await"],
   ]),
+  ...mutantsOf("src/storage/sqlite/connection/write_queue.ts", "tests/core/storage/sqlite/busy.test.ts", [
+    ["SQLite: a blocked writer lends the queue", "if (this.#holderMayHaveLock) return;", "return;", "pass those"],
+  ]),
   ...mutantsOf("src/storage/sqlite/append.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
     ["SQLite: a failed fire deletes its event", "if (written?.length)", "if (false)", "no event"],
     [
