@@ -5,10 +5,14 @@ import { buildDeliveries, immediateDeliveries } from "../firing/deliveries.ts";
 import { isInline, runInline } from "../firing/fire_into.ts";
 import type { Prepared } from "../firing/prepare.ts";
 import type { TxScope } from "../firing/transaction.ts";
+import { INTAKE_KEY } from "../storage/contract/intake.ts";
 import type { NewDelivery } from "../storage/contract/records.ts";
+import { CANCEL_REQUEST_KEY, type CancelRequest, ROUTER_KEY } from "../storage/contract/routing.ts";
 import { byId } from "../storage/sql/claimed.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
 import type { DurableContext } from "./executor/context.ts";
+
+const BUILT_IN = [ROUTER_KEY, INTAKE_KEY];
 
 /** An event, and the deliveries that it is to get. Their delays do not count from the fire yet. */
 export interface Routed<Event extends Prepared> {
@@ -36,7 +40,10 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
     .sort(([, a], [, b]) => byId(a.deliveryId, b.deliveryId));
   const routed: Routed<Event>[] = [];
   const store = async (): Promise<void> => {
-    if (routed.length > 0) await steps.store(scope, routed.splice(0));
+    const stored = routed.splice(0);
+    if (stored.length === 0) return;
+    await steps.store(scope, stored);
+    await applyCancelRequests(scope, stored.filter(({ event }) => event.isOwed).map(({ event }) => event.row.id));
   };
   // The deliveries that this transaction ends.
   const ended = new Set<string>();
@@ -61,6 +68,33 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
     }
   }
   await store();
+}
+
+/** Cancels the deliveries that were asked for before they existed. Call it while the events are locked. */
+async function applyCancelRequests({ core, storageTx }: TxScope, eventIds: readonly string[]): Promise<void> {
+  if (eventIds.length === 0) return;
+  const { routing, operations } = core.storage;
+  const requests = await routing.unsuccessful(eventIds, storageTx, CANCEL_REQUEST_KEY);
+  if (requests.length === 0) return;
+  const unfinished = await routing.unsuccessful(requests.map(({ eventId }) => eventId), storageTx);
+  const pending = unfinished.filter(({ status, receiverKey }) =>
+    status === "pending" && !BUILT_IN.includes(receiverKey)
+  );
+  const byEvent = Map.groupBy(pending, ({ eventId }) => eventId);
+  for (const [reason, ofReason] of Map.groupBy(requests, ({ lastError }) => lastError ?? "")) {
+    const ids = ofReason.flatMap(({ eventId, target: json }) =>
+      // An erased event has no pending deliveries, so its blanked request is never parsed.
+      (byEvent.get(eventId) ?? []).filter((delivery) => matches(JSON.parse(json), delivery)).map(({ id }) => id)
+    );
+    if (ids.length > 0) await operations.cancel([...new Set(ids)], reason, core.clock.now(), storageTx);
+  }
+}
+
+function matches(
+  request: CancelRequest,
+  { receiverKey, target }: Pick<NewDelivery, "receiverKey" | "target">,
+): boolean {
+  return (request.receiverKey ?? receiverKey) === receiverKey && (request.target ?? target) === target;
 }
 
 /** The application's callbacks run in a savepoint, so that their failure spares the rest of the batch. */

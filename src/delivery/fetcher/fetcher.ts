@@ -81,7 +81,7 @@ export class Fetcher {
     this.#core = core;
     this.#options = options;
     this.#targets = new TargetClaims(core, options);
-    this.#routing = new RoutingClaims(core, options);
+    this.#routing = new RoutingClaims(core, { ...options, release: (rows) => this.tryRelease(rows) });
     const { served, options: { countsEveryFailure } } = options.admission;
     if (!countsEveryFailure && served.some(({ receiver }) => receiver?.policy.circuitBreaker)) {
       this.#breakers = new BreakerClaims(core, {

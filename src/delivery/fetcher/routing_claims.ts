@@ -28,6 +28,7 @@ export interface RoutingClaimsOptions {
   readonly within?: StorageTransaction | undefined;
   readonly pauses: PauseCache;
   now(): Instant | undefined;
+  release(rows: readonly ClaimedDelivery[]): Promise<void>;
 }
 
 /** A delivery to claim. */
@@ -73,11 +74,16 @@ export class RoutingClaims {
       now: ignoreBackoff ? timeWhenAllAreDue(chosen, now()) : now(),
     };
     const predecessors = new Map(chosen.map(({ id, predecessorId }) => [id, predecessorId]));
-    const withPredecessor = (row: ClaimedDelivery): IntakeDelivery => {
+    const claimed = (await storage.claimOnly(request, within)).sort((a, b) => byId(a.fence.id, b.fence.id));
+    const kept = new Map<string, IntakeDelivery>();
+    for (const row of claimed) {
       const predecessorId = predecessors.get(row.fence.id);
-      return predecessorId === undefined ? row : Object.assign(row, { predecessorId });
-    };
-    return (await storage.claimOnly(request, within)).map(withPredecessor).sort((a, b) => byId(a.fence.id, b.fence.id));
+      if (predecessorId === undefined) kept.set(row.fence.id, row);
+      else if (kept.has(predecessorId)) kept.set(row.fence.id, Object.assign(row, { predecessorId }));
+    }
+    // The claim skips locked rows. Delivering those behind such a gap would only release them, again and again.
+    await this.#options.release(claimed.filter(({ fence }) => !kept.has(fence.id)));
+    return [...kept.values()];
   }
 
   /** Milliseconds until `claim` may find a delivery; Infinity if none is in sight. */

@@ -24,6 +24,7 @@ import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
+import { type PlannedRequest, requestsFor, storeRequests } from "./cancel_unrouted.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -89,6 +90,8 @@ const PAGE_IDS = 100_000;
  * A running attempt may finish. If it succeeds, so does its delivery; any other outcome ends it as cancelled. If a
  * worker has claimed a matching delivery, the call takes about 250 ms longer. A receiver never cancels the deliveries
  * that it is running.
+ *
+ * It also reaches an event that waits to be routed, or accepted from SQL, and counts it once for each named receiver.
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
@@ -170,10 +173,40 @@ async function cancel(
   options: CancelDeliveriesOptions,
   within: StorageTransaction | undefined,
 ): Promise<Cancelled> {
+  const { key, reason, limit = Infinity, dryRun, onProgress } = options;
+  const { record, confirmed } = scopeOf(options);
+  const plan = (): Promise<PlannedRequest[]> => requestsFor(core, { ...filter, key }, within);
+  const hasUnrouted = (await plan()).length > 0;
+  let done = await cancelExisting(core, filter, ownIds, options, within, 0);
+  if (hasUnrouted && done < limit) {
+    const planned = (await plan()).filter(({ event }) => confirmed?.includes(event.deliveryId) ?? true)
+      .slice(0, limit - done);
+    for (const { event } of planned) record?.(event.deliveryId);
+    const requested = dryRun ? planned.length : await storeRequests(core, planned, reason, within);
+    // Otherwise each event's delivery to the router has matched, and is counted already.
+    if (filter.receiverKeys !== undefined || filter.target !== undefined) done += requested;
+    if (!dryRun) onProgress?.({ done, total: done });
+    // A relay may have routed some of the events meanwhile.
+    if (!dryRun) done = await cancelExisting(core, filter, ownIds, options, within, done);
+  }
+  const { receiverKeys = [] } = filter;
+  const found = done > 0 && !hasUnrouted && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
+  await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
+  return { cancelled: done };
+}
+
+/** Cancels the matching deliveries that exist, and returns `done` plus their number. */
+async function cancelExisting(
+  core: Core,
+  filter: Filter,
+  ownIds: readonly string[],
+  options: CancelDeliveriesOptions,
+  within: StorageTransaction | undefined,
+  done: number,
+): Promise<number> {
   const { key, reason, limit = Infinity, dryRun, signal, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
   const { operations } = core.storage;
-  let done = 0;
   for (const part of partsOf(filter)) {
     let after: string | undefined;
     for (let more = true; more && done < limit;) {
@@ -197,10 +230,7 @@ async function cancel(
       if (dryRun) done += ids.length;
     }
   }
-  const { receiverKeys = [] } = filter;
-  const found = done > 0 && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
-  await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
-  return { cancelled: done };
+  return done;
 }
 
 /** Such a cancellation would find nothing, and the work that it is meant to stop would run. */

@@ -6,6 +6,7 @@
  * targets, however many others wait. Its ordering key is the event's key.
  */
 import type { Instant } from "../../util/instant.ts";
+import type { DeliveryRecord } from "./records.ts";
 import type { TargetedReceiver } from "./targets.ts";
 import type { StorageTransaction } from "./transaction.ts";
 
@@ -17,6 +18,36 @@ export const ROUTER_KEY = "owed.route";
 
 /** The router, for the reads of targets. */
 export const ROUTER: TargetedReceiver = { key: ROUTER_KEY, isOrdered: false, blocksOnDead: false };
+
+/**
+ * The receiver key of a request to cancel the deliveries that an event has yet to get. The request is a cancelled
+ * delivery of that event, whose target is a `CancelRequest` in JSON and whose last error is the reason. So it is erased
+ * and pruned with its event.
+ *
+ * A request is added under the event's lock, as the event's deliveries are. Whichever comes second sees the other.
+ */
+export const CANCEL_REQUEST_KEY = "owed.cancel";
+
+/** Which of an event's deliveries to cancel. A field that is left out matches all. */
+export interface CancelRequest {
+  readonly receiverKey?: string | undefined;
+  readonly target?: string | undefined;
+}
+
+/** Selects events. All given fields must match. */
+export interface UnroutedFilter {
+  readonly key?: string | undefined;
+  readonly eventIds?: readonly string[] | undefined;
+  readonly eventName?: string | undefined;
+}
+
+/** An event that the router or the SQL intake has yet to give its deliveries. */
+export interface UnroutedEvent {
+  readonly id: string;
+  readonly name: string;
+  /** Its delivery to the router or the intake. */
+  readonly deliveryId: string;
+}
 
 /** How many events are routed in one transaction. */
 export const ROUTER_BATCH_SIZE = 100;
@@ -43,7 +74,7 @@ export interface UnroutedSearch {
   readonly within: StorageTransaction | undefined;
 }
 
-/** Reads the deliveries to the router. They lock nothing; a claim by id follows them. */
+/** The reads of events that wait to be routed. */
 export interface StorageRouting {
   /** Returns the oldest `limit` claimable deliveries of each event name, in any order, except those of some keys. */
   claimable(search: UnroutedSearch, limit: number, exceptKeys: readonly string[]): Promise<UnroutedDelivery[]>;
@@ -53,6 +84,19 @@ export interface StorageRouting {
   deadOfKeys(search: UnroutedSearch, keys: readonly string[]): Promise<UnroutedDelivery[]>;
   /** Returns when each of these events was written, by its id. */
   firedAt(eventIds: readonly string[], within: StorageTransaction): Promise<Map<string, Instant>>;
+  /** Returns the matching events whose delivery to the router or the SQL intake is owed or dead, oldest first. */
+  matching(filter: UnroutedFilter, within?: StorageTransaction): Promise<UnroutedEvent[]>;
+  /**
+   * Whether any of these deliveries has succeeded, although the transaction's snapshot shows it as owed. Postgres throws
+   * its serialization failure instead. Takes shared locks, without waiting.
+   */
+  isRoutedUnseen(deliveryIds: readonly string[], within: StorageTransaction): Promise<boolean>;
+  /** Returns the deliveries of these events that have not succeeded, or only those to one receiver. */
+  unsuccessful(
+    eventIds: readonly string[],
+    within: StorageTransaction,
+    receiverKey?: string,
+  ): Promise<Pick<DeliveryRecord, "id" | "eventId" | "receiverKey" | "target" | "status" | "lastError">[]>;
   /** Returns those of these events that have not been routed, each with whether that is still owed. */
   unrouted(eventIds: readonly string[]): Promise<Map<string, { readonly isOwed: boolean }>>;
 }

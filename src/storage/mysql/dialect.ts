@@ -73,6 +73,8 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
     leftJoinDeliveries: (event) =>
       escapedSql`left join ${deliveries} delivery force index (event) on delivery.event_id = ${raw(event)}.id`,
+    latestDeliveries: (ids) =>
+      escapedSql`${listedDeliveries(tables, "delivery", ids)} for share of delivery skip locked`,
     keyIndex: {
       exists: escapedSql`exists (
         select 1
@@ -132,6 +134,9 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     blocking: escapedSql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
     owedToTarget: (receiverKey, digest) =>
       escapedSql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,
+    owedOfKey: (receiverKey, key) =>
+      escapedSql`${deliveries} delivery force index (ordered)
+        where delivery.order_phase = 'owed' and delivery.receiver_key = ${receiverKey} and delivery.queue_key = ${key}`,
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       escapedSql`${deliveries} delivery force index (target_ordered)
         where ${isOwedToTarget("delivery", receiverKey, digest)}

@@ -103,6 +103,8 @@ export function postgresDialect(owed: string): Dialect {
         select receiver_key, target from ${table("history")} where event_id = ${raw(event)}.id
         offset 0
       ) delivery on true`,
+    latestDeliveries: (ids) =>
+      sql`${deliveries} delivery where ${isOneOf("delivery.id", ids, "bigint")} for key share skip locked`,
     keyIndex: {
       exists: sql`exists (select from pg_index where indexrelid = to_regclass(${`${owed}.events_key`}) and indisvalid)`,
       create: `create index concurrently events_key on ${owed}.events (key) where key is not null`,
@@ -189,6 +191,9 @@ export function postgresDialect(owed: string): Dialect {
           and delivery.completed_at is null
           and delivery.target_digest is not null
           and delivery.target_digest = decode(${digest}, 'hex')`,
+    owedOfKey: (receiverKey, key) =>
+      sql`${deliveries} delivery
+        where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
         cross join lateral (

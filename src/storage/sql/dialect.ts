@@ -72,6 +72,11 @@ export interface Dialect extends Values, Expressions, RowSources, Pages {
    * `receiver_key` and `target` may be read.
    */
   leftJoinDeliveries(event: string): Sql;
+  /**
+   * The whole text after `from` that reads the latest version of each listed `delivery`, whatever the transaction's
+   * snapshot. It takes a shared lock, and skips locked rows. Absent if a writer always sees the latest version.
+   */
+  latestDeliveries?(ids: List): Sql;
   /** The optional index of the events' keys; see `key_search.ts`. */
   readonly keyIndex: {
     /** Whether it exists and is usable. */
@@ -171,6 +176,8 @@ interface RowSources {
   readonly blocking: Sql;
   /** Each owed `delivery` of one fan-out target, which is given by its digest in hexadecimal. */
   owedToTarget(receiverKey: string, digest: string): Sql;
+  /** Each owed `delivery` of one ordering key. */
+  owedOfKey(receiverKey: string, key: string): Sql;
   /** Like `owedToTarget`, for some of the target's ordering keys. */
   owedOfKeys(keys: KeysOfTarget): Sql;
   /** Each matching `delivery`, in any status. */

@@ -18,7 +18,7 @@ interface ReadWithRunning<Row> {
   readonly hasExpiredLease?: ((row: Row) => boolean) | undefined;
 }
 
-/** Runs the selects that are written once for all backends, from the parts in `Dialect`. None has a locking clause. */
+/** Runs the selects that are written once for all backends, from the parts in `Dialect`. None waits for a row lock. */
 export class Reader {
   readonly #dialect: Dialect;
   readonly #session: ReadSession;

@@ -1,11 +1,14 @@
+import { INTAKE_KEY } from "../contract/intake.ts";
 import { targetDigest } from "../contract/keys.ts";
 import { ROUTER_KEY, type StorageRouting, type UnroutedDelivery, type UnroutedSearch } from "../contract/routing.ts";
+import type { Status } from "../contract/states.ts";
 import { type ColumnsOf, flag, instant, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import { ALL_EVENTS } from "./event_log.ts";
+import { eventColumnOf, isOfReceiver } from "./fragments.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
-import { joined, raw, type Sql, sql } from "./template.ts";
+import { joined, raw, type Sql, sql, when } from "./template.ts";
 
 /** Each event name is a branch of a union, and SQLite limits their number. */
 const NAMES_PER_READ = 50;
@@ -79,6 +82,63 @@ export function routingOn(runner: Runner): StorageRouting {
       });
       return new Map(rows.map(({ id, recordedAt }) => [id, recordedAt]));
     },
+
+    async matching({ key, eventIds, eventName }, within) {
+      const select = (source: Sql): Sql =>
+        sql`
+          select delivery.id, delivery.event_id, ${eventColumnOf(db, "delivery", "name")} as event_name
+          from ${source}
+            and delivery.status in ('pending', 'failed', 'dead')
+            and ${when(key, (wanted) => sql`delivery.order_key = ${wanted}`)}`;
+      const selects = [ROUTER_KEY, INTAKE_KEY].flatMap((receiverKey) => {
+        const among = (source: Sql): Sql => select(sql`${source} and delivery.receiver_key = ${receiverKey}`);
+        if (eventIds !== undefined) return [among(db.unsuccessful({ eventIds }))];
+        const owed = key === undefined ? db.perReceiver("owed", among) : select(db.owedOfKey(receiverKey, key));
+        return [owed, db.perReceiver("deadOrOrphaned", among)];
+      });
+      return await new Reader(runner, "find deliveries to cancel", "work", within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (${joined(selects, " union all ")}) unrouted
+            where unrouted.event_name is not null
+              and ${when(eventName, (name) => sql`unrouted.event_name = ${name}`)}
+            order by unrouted.id`,
+        columns: { id: text("unrouted.event_id"), name: text("unrouted.event_name"), deliveryId: text("unrouted.id") },
+      });
+    },
+
+    async isRoutedUnseen(ids, within) {
+      if (db.latestDeliveries === undefined) return false;
+      const reader = new Reader(runner, "find deliveries to cancel", "work", within);
+      const statusesIn = (source: Sql): Promise<{ id: string; status: string }[]> =>
+        reader.rows({
+          sql: (columns) => sql`select ${columns} from ${source}`,
+          columns: { id: text("delivery.id"), status: text("delivery.status") },
+        });
+      const routed = (await statusesIn(db.latestDeliveries(ids))).filter(({ status }) => status === "succeeded");
+      if (routed.length === 0) return false;
+      const seen = await statusesIn(db.unsuccessful({ ids: routed.map(({ id }) => id) }));
+      return seen.some(({ status }) => status !== "succeeded");
+    },
+
+    unsuccessful: (eventIds, within, receiverKey) =>
+      new Reader(runner, "find deliveries to cancel", "work", within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.unsuccessful({ eventIds: [...new Set(eventIds)] })}
+              and delivery.status <> 'succeeded'
+              and ${isOfReceiver("delivery", receiverKey)}`,
+        columns: {
+          id: text("delivery.id"),
+          eventId: text("delivery.event_id"),
+          receiverKey: text("delivery.receiver_key"),
+          target: text("delivery.target"),
+          status: text<Status>("delivery.status"),
+          lastError: nullable(text("delivery.last_error")),
+        },
+      }),
 
     async unrouted(eventIds) {
       const rows = await new Reader(runner, WHAT, "byIndexes").rows({

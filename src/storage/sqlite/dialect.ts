@@ -188,6 +188,9 @@ export function sqliteDialect(names: Names): Dialect {
           and delivery.completed_at is null
           and delivery.target_digest <> x''
           and delivery.target_digest = unhex(${digest})`,
+    owedOfKey: (receiverKey, key) =>
+      sql`${deliveries} delivery indexed by ${raw(tables.orderedIndex)}
+        where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`${deliveries} delivery indexed by ${raw(tables.targetOrderedIndex)}
         where delivery.receiver_key = ${receiverKey}

@@ -5,7 +5,13 @@ const SUITE = "tests/core/outbox/libsql_file.test.ts";
 /** What keeps the events of plain producers in order, and from being lost. */
 export const routingMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/routing_batch.ts", SUITE, [
-    ["an event is routed only with its predecessor", "!ended.has(predecessorId)", "false", "another relay holds"],
+    ["an event is routed only with its predecessor", "!ended.has(predecessorId)", "false", "holds up only its own key"],
+    [
+      "routing applies the cancellations that came before it",
+      "if (requests.length === 0) return;",
+      "return;",
+      "before it is routed stops",
+    ],
   ]),
   ...mutantsOf("src/delivery/fetcher/routing_claims.ts", SUITE, [
     [
@@ -16,6 +22,14 @@ export const routingMutants: readonly Mutant[] = [
     ],
     ["a relay routes only the events that it declares", "registry.events.has(name) &&", "", "left untouched"],
     ["a relay leaves an event to the worker that has its receiver", "!listed.has(name)", "true", "has listed one"],
+  ]),
+  ...mutantsOf("src/operations/recover/cancel.ts", SUITE, [
+    [
+      "a cancellation looks again after it has met an unrouted event",
+      "if (!dryRun) done = await cancelExisting(core, filter, ownIds, options, within, done);",
+      "",
+      "routed during",
+    ],
   ]),
   ...mutantsOf("src/operations/remove/prune_policy.ts", SUITE, [
     [

@@ -91,6 +91,15 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
   const given = (...args: [Receiver[], Parameters<typeof givenApplication>[2]?]) => givenApplication(driver, ...args);
 
   describe(`fireSync on ${driver.name}`, () => {
+    it("leaves a plain producer's event to be routed, also to an inline receiver", async () => {
+      const heard: number[] = [];
+      const inline = receiver(Placed, "inline", ({ id }) => void heard.push(id), { mode: "inline" });
+      await using app = await given([], { events: [Placed] });
+      app.place(Placed({ id: 7 }));
+      await using worker = createOutbox({ storage: sqliteStorage(app.open), receivers: [mail, inline] });
+      assert.deepEqual([await drainOutbox(worker), heard], [{ succeeded: 2 }, [7]]);
+    });
+
     it("stores the same rows as fire", async () => {
       const receivers = [
         mail,

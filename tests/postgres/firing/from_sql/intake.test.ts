@@ -163,6 +163,16 @@ describe("sqlIntake", () => {
     }
   });
 
+  it("applies a cancellation by key that came before it", async () => {
+    await using shop = await openShop([receiver(Changed, "see", idle), receiver(Changed, "remind", idle)]);
+    await shop.fireSql(changed({ id: 1 }, ", key => 'order-1'"));
+    const options = { key: "order-1", receivers: ["remind"], reason: "paid" };
+    assert.deepEqual(await cancelDeliveries(shop.outbox, options), { cancelled: 1 });
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2 });
+    const [reminder] = await shop.outbox.storage.findDeliveries({ receiverKey: "remind" });
+    assert.deepEqual([reminder!.status, reminder!.lastError], ["cancelled", "paid"]);
+  });
+
   it("lets neither a replay nor a backfill bypass it", async () => {
     await using shop = await openShop([receiver(Changed, "see", idle)]);
     const ids = [await shop.fireSql(changed({ id: "bad" })), await shop.fireSql(changed({ id: 1 }))];

@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
 import {
   attributed,
   backfill,
+  cancelDeliveries,
   checkOutbox,
   type CreateOutboxOptions,
   deliverPending,
@@ -9,6 +11,7 @@ import {
   erase,
   event,
   fire,
+  joinTransaction,
   type Outbox,
   PermanentFailure,
   pruneEvents,
@@ -238,6 +241,112 @@ export const plainProducerCases: Cases = {
     assert.equal((await backfill(worker, "mail", { allowRepeats: true })).added, 0);
     await deliverPending(worker);
     assert.equal(calls, 1);
+  },
+
+  "a cancellation of an event before it is routed stops the deliveries that it names, and no others": async (given) => {
+    const worker = given.outbox([
+      receiver(Changed, "reminder", () => {}),
+      receiver(Changed, "hooks", () => {}, { targets: () => ["x", "y"] }),
+    ]);
+    const producer = producerOf(given);
+    await given.fire(producer, ...["a", "b", "c", "d"].map((account) => Changed({ account, step: 1 })));
+    const reason = "paid";
+    const reminder = { key: "a", receivers: ["reminder"], reason };
+    assert.deepEqual(await cancelDeliveries(producer, { ...reminder, dryRun: true }), { cancelled: 1 });
+    assert.deepEqual(await producer.transaction((tx) => cancelDeliveries(tx, reminder)), { cancelled: 1 });
+    assert.deepEqual(await cancelDeliveries(producer, reminder), { cancelled: 0 });
+    assert.deepEqual(await cancelDeliveries(worker, { key: "b", receivers: ["hooks"], reason }), { cancelled: 1 });
+    assert.deepEqual(await cancelDeliveries(producer, { key: "c", reason }), { cancelled: 1 });
+    assert.deepEqual(await cancelDeliveries(producer, { key: "d", target: "y", reason }), { cancelled: 1 });
+    await deliverPending(worker);
+    const keys = new Map((await given.events()).map(({ id, key }) => [id, key]));
+    const outcomes = (await given.rows()).filter(({ receiverKey }) => !receiverKey.startsWith("owed."))
+      .map((row) => `${keys.get(row.eventId)} ${row.target || row.receiverKey} ${row.lastError ?? row.status}`);
+    assert.deepEqual(outcomes, [
+      ...["a reminder paid", "a x succeeded", "a y succeeded"],
+      ...["b reminder succeeded", "b x paid", "b y paid"],
+      ...["d reminder succeeded", "d x succeeded", "d y paid"],
+    ]);
+  },
+
+  "a cancellation stops an event whose routing a relay has claimed, and spares a later one": async (given) => {
+    const heard: number[] = [];
+    const producer = producerOf(given);
+    await given.fire(producer, Changed({ account: "a", step: 1 }));
+    let cancelling: Promise<unknown> | undefined;
+    const worker = given.outbox([receiver(Changed, "reminder", ({ step }) => void heard.push(step))], {
+      async aroundDelivery(_, next) {
+        await (cancelling ??= cancelDeliveries(producer, { key: "a", reason: "paid" }));
+        await next();
+      },
+    });
+    await deliverPending(worker);
+    await given.fire(producer, Changed({ account: "a", step: 2 }));
+    await deliverPending(worker);
+    assert.deepEqual(heard, [2]);
+  },
+
+  "a cancellation finds the deliveries of an event that is routed during it": async (given) => {
+    const worker = given.outbox([receiver(Changed, "reminder", () => {}, { due: { days: 1 } })]);
+    const storage = given.changed({
+      async transaction(work) {
+        await deliverPending(worker);
+        return await given.storage.transaction(work);
+      },
+    });
+    await given.fire(producerOf(given), Changed({ account: "a", step: 1 }));
+    await cancelDeliveries(producerOf(given, { storage }), { key: "a", receivers: ["reminder"], reason: "paid" });
+    assert.equal((await given.row("reminder")).status, "cancelled");
+  },
+
+  "routing waits for an open transaction that has cancelled its event": async (given) => {
+    if (given.oneWriter || given.database.second === undefined) return;
+    const worker = given.outbox([receiver(Changed, "reminder", () => assert.fail("delivered"))], {
+      storage: given.database.second,
+    });
+    const producer = producerOf(given);
+    await given.fire(producer, Changed({ account: "a", step: 1 }));
+    const outside = AsyncLocalStorage.snapshot();
+    const { passing } = await producer.transaction(async (tx) => {
+      await cancelDeliveries(tx, { key: "a", receivers: ["reminder"], reason: "paid" });
+      let hasEnded = false;
+      const passing = outside(() => deliverPending(worker)).finally(() => hasEnded = true);
+      // On MySQL the claim skips the event. On Postgres, the routing transaction waits for its lock.
+      const isClaimed = async (): Promise<boolean> => (await given.row("owed.route")).status === "claimed";
+      await waitFor(async () => hasEnded || await outside(isClaimed), { what: "the pass to reach the event" });
+      return { passing };
+    });
+    await passing;
+    await deliverPending(worker);
+    assert.equal((await given.row("reminder")).status, "cancelled");
+  },
+
+  "a cancellation fails if its snapshot hides the deliveries of an event that was routed since": async (given) => {
+    if (given.oneWriter || given.database.second === undefined) return;
+    const { begin, execute, table, second } = given.database;
+    const worker = given.outbox([receiver(Changed, "reminder", () => {}, { due: { days: 1 } })], { storage: second });
+    const producer = producerOf(given);
+    await given.fire(producer, Changed({ account: "a", step: 1 }));
+    const cancelling = begin(async (client) => {
+      // It is the default on MySQL.
+      if (given.dialect === "postgres") await execute(client, "set transaction isolation level repeatable read");
+      await execute(client, `select count(*) from ${table("events")}`);
+      await deliverPending(worker);
+      await cancelDeliveries(joinTransaction(producer, client), { key: "a", receivers: ["reminder"], reason: "paid" });
+    });
+    await assert.rejects(cancelling, /could not serialize|took its snapshot/);
+  },
+
+  "an inline receiver cancels the deliveries of an earlier event of its batch": async (given) => {
+    const worker = given.outbox([
+      receiver(Opened, "reminder", () => assert.fail("delivered")),
+      receiver(Changed, "stop", async ({ account }, ctx) => {
+        await cancelDeliveries(await ctx.transaction(), { key: account, receivers: ["reminder"], reason: "paid" });
+      }, { mode: "inline" }),
+    ]);
+    await given.fire(producerOf(given), Opened({ account: "a", step: 1 }), Changed({ account: "a", step: 2 }));
+    assert.deepEqual(await deliverPending(worker), { succeeded: 2 });
+    assert.equal((await given.row("reminder")).status, "cancelled");
   },
 
   "an event that is erased before it is routed gets no deliveries": async (given) => {

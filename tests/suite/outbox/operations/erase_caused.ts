@@ -247,7 +247,7 @@ export const eraseCausedCases: Cases = {
       },
     });
     const Done = event<null>("done", { retention: "settled" });
-    const outbox = given.outbox([], { storage, events: [Done] });
+    const outbox = given.unheard({ storage, events: [Done] });
     await given.fire(outbox, Done(null));
     const { upkeep } = await runOnce(outbox, { deadlineMs: 60_000, concurrency: 1, signal: stop.signal });
     assert.deepEqual([upkeep.pruned, stop.signal.aborted], [1, true]);

@@ -83,7 +83,7 @@ export const customerWebhookCases: Cases = {
 
   "a backfill and a replay send the same message to the current targets": async (given) => {
     await using server = await hookServer();
-    const ids = await given.fire(given.outbox([], { events: [Paid] }), Paid({ to: [] }));
+    const ids = await given.fire(given.unheard({ events: [Paid] }), Paid({ to: [] }));
     const targets = ["a"];
     const outbox = given.outbox([publisherFor(server, { targets: () => targets })]);
     await backfill(outbox, "hooks");
