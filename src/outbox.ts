@@ -15,6 +15,7 @@ import { Announcer } from "./maintenance/announcer.ts";
 import { Declarer } from "./maintenance/declarer.ts";
 import { claimEager, prepareEager } from "./delivery/eager.ts";
 import { declareRouter } from "./delivery/router.ts";
+import { orphanReopenerOf } from "./delivery/orphan_reopener.ts";
 import { commitWatcherOf } from "./firing/commit_watcher.ts";
 import { joinTransactions } from "./firing/joining.ts";
 import { ownTransaction } from "./firing/own_transaction.ts";
@@ -189,7 +190,14 @@ function createAnnouncer(core: Core): Announcer {
   const announcement = registry.isPlainProducer
     ? { app: ROUTER_KEY, release: "", receivers: [ROUTER_KEY] }
     : { ...identity, receivers: registry.durableKeys };
-  return new Announcer(storage, announcement, settings.orphanAfterMs, clock, new Declarer(core));
+  return new Announcer(
+    storage,
+    announcement,
+    settings.orphanAfterMs,
+    clock,
+    new Declarer(core),
+    orphanReopenerOf(core),
+  );
 }
 
 function createUpkeep(core: Core): Upkeep {

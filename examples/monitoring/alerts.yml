@@ -82,8 +82,7 @@ groups:
         annotations:
           summary: Receiver {{ $labels.receiver }} of {{ or $labels.outbox $labels.job }} has orphaned deliveries
           description: >-
-            No process listed their receiver. List it again and run
-            "owed replay PATH/TO/outbox.ts --receiver KEY --status orphaned", or else run "owed dismiss".
+            No process listed their receiver. They run when you list it again. If they should not, run "owed dismiss".
 
       - alert: OwedEventsMissed
         expr: max by (job, outbox, receiver) (owed_events_missed) > 0

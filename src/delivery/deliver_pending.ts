@@ -12,6 +12,7 @@ import { workerName } from "../util/worker_name.ts";
 import type { PlannedClaim } from "./admission/policy.ts";
 import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
+import { orphanReopenerOf } from "./orphan_reopener.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { DrainedChains } from "./drained_chains.ts";
 import { deliveryStateOf } from "./state.ts";
@@ -22,7 +23,8 @@ import { completesWithin, untilAborted } from "../util/timeout.ts";
 const log = logger(["delivery"]);
 
 const OPTIONS = ["limit", "batchSize", "concurrency", "deadline", "signal", "workerId", "lane", "now"];
-const SEARCH_WAIT_MS = 2_000;
+/** How long a call waits for background work that the process may not live to finish. */
+const BACKGROUND_WAIT_MS = 2_000;
 
 /** Options of {@linkcode deliverPending}. */
 export interface DeliverPendingOptions {
@@ -58,7 +60,8 @@ export interface DeliverPendingOptions {
  * the rest of a cycle of receivers, after 10,000 steps.
  *
  * A delivery whose receiver no process lists stays owed at first, because a new process cannot know which others are
- * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`.
+ * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`,
+ * and is owed again once a process that lists the receiver delivers.
  *
  * @param into an outbox or one of its transactions. In a transaction, deliveries run one at a time under savepoints, so
  * a test can roll them all back
@@ -137,7 +140,7 @@ class DeliveryPass {
         await this.#claimAfterCircuitOpened(claim);
         break;
       }
-      if (await this.#isNothingDue(claim)) break;
+      if (await this.#isNothingDue(claim) && !await this.#hasReopenedSince(claim)) break;
     }
     return this.#pipeline.completer.counts;
   }
@@ -149,9 +152,10 @@ class DeliveryPass {
 
   async #claim(): Promise<PassClaim> {
     const skippedSuspects = this.#pipeline.admission.suspectTurns.isHolding;
+    const reopenedBefore = orphanReopenerOf(this.#target.core).count;
     const due = await this.#pipeline.claim(this.#request.limit);
     const { rows, sentAt } = due.rows.length === 0 && this.#mayOrphan ? await this.#claimOrphans() : due;
-    return { rows, sentAt, plan: due.plan, skippedSuspects };
+    return { rows, sentAt, plan: due.plan, skippedSuspects, reopenedBefore };
   }
 
   /** Waits until the outcomes are recorded, so that the next claim sees retries that are due immediately. */
@@ -173,16 +177,35 @@ class DeliveryPass {
     return waitMs === null || waitMs > 0;
   }
 
+  /** The announcement runs beside the first claims, so they can miss the orphans that it finds. */
+  async #hasReopenedSince({ reopenedBefore }: PassClaim): Promise<boolean> {
+    if (this.#target.within) return false;
+    const reopener = orphanReopenerOf(this.#target.core);
+    if (reopener.running !== undefined) await waitBriefly(reopener.running, this.#request.stop);
+    return reopener.count > reopenedBefore;
+  }
+
   /** Does what a relay does in its background loops, because the application may have no relay. */
   async #prepare(): Promise<void> {
     const { core, within } = this.#target;
-    const { orphanAfterMs, stop } = this.#request;
-    // Announces this process's receivers, in the background. `#claimOrphans` depends on regular announcements.
-    if (!within && orphanAfterMs > 0) core.startUpkeep();
+    const { stop } = this.#request;
+    if (!within) await this.#announceAndReopen();
     // Deliveries that were fired before their receiver became ordered cannot be claimed until they have an ordering key.
     if (!within) await assignOrderKeys(core);
     // An operator may have paused or resumed a receiver since the last call.
     if (!stop?.aborted) await this.#pipeline.pauses.reload();
+  }
+
+  /** Runs in the background where it can. `#claimOrphans` depends on regular announcements. */
+  async #announceAndReopen(): Promise<void> {
+    const { core } = this.#target;
+    const { orphanAfterMs, stop } = this.#request;
+    const reopener = orphanReopenerOf(core);
+    // A drain announces nothing, so that the next drain may orphan at once.
+    if (orphanAfterMs <= 0) return await reopener.reopen(core.registry.durableKeys);
+    core.startUpkeep();
+    const { beforeClaim } = reopener;
+    if (beforeClaim !== undefined) await (stop ? untilAborted(beforeClaim, stop) : beforeClaim);
   }
 
   /** A test that delivers inside its own transaction must not orphan other receivers' rows. */
@@ -224,6 +247,8 @@ interface PassClaim extends ClaimResult {
    * their process. They run alone, so other work goes first, but they are still due.
    */
   readonly skippedSuspects: boolean;
+  /** How many orphans this process had reopened when the claim began. */
+  readonly reopenedBefore: number;
 }
 
 /** Validated options of {@linkcode deliverDue}. */
@@ -267,7 +292,11 @@ async function searchForMissedEvents(
   if (within || stop?.aborted) return;
   const searching = core.searchAfterPass(Object.keys(counts).length > 0);
   if (searching === undefined) return;
-  await completesWithin(stop ? untilAborted(searching, stop) : searching, SEARCH_WAIT_MS, realTimers);
+  await waitBriefly(searching, stop);
+}
+
+async function waitBriefly(work: Promise<unknown>, stop: AbortSignal | undefined): Promise<void> {
+  await completesWithin(stop ? untilAborted(work, stop) : work, BACKGROUND_WAIT_MS, realTimers);
 }
 
 /** Throws for an invalid option, and returns the two that need converting. `deliverDue` checks the rest. */

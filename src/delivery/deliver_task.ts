@@ -66,6 +66,8 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
     });
     return null;
   }
+  // Announces this worker's receivers and reopens their orphans, in the background.
+  core.startUpkeep();
   const worker = workerName(options.workerId, "task-");
   // Only this process's `concurrency` is left to check: the relay applied the global limits before it enqueued the
   // task.

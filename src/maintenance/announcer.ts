@@ -1,4 +1,5 @@
 import type { Role } from "../core.ts";
+import type { OrphanReopener } from "../delivery/orphan_reopener.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import { trackInBackground } from "../util/background.ts";
 import type { Clock } from "../util/clock.ts";
@@ -11,7 +12,7 @@ const log = logger(["firing"]);
 /**
  * Regularly records in the database which receivers this process lists. Operators see these announcements, and relays
  * use them to tell a removed receiver from one that runs elsewhere: deliveries are marked as orphaned only if no
- * process has announced their receiver for `orphanAfter`.
+ * process has announced their receiver for `orphanAfter`. A process that delivers reopens them when it announces.
  */
 export class Announcer {
   readonly #storage: Storage;
@@ -19,31 +20,45 @@ export class Announcer {
   readonly #orphanAfterMs: number;
   readonly #clock: Clock;
   readonly #declarer: Declarer;
-  #attemptedAt = -Infinity;
+  readonly #reopener: OrphanReopener;
+  readonly #attemptedAt: Record<Role, number> = { fires: -Infinity, delivers: -Infinity };
   /** When the current unbroken series of announcements began. All times are monotonic. */
   #since: number | undefined;
   #lastAt = -Infinity;
 
-  constructor(storage: Storage, announcement: Announcement, orphanAfterMs: number, clock: Clock, declarer: Declarer) {
+  constructor(
+    storage: Storage,
+    announcement: Announcement,
+    orphanAfterMs: number,
+    clock: Clock,
+    declarer: Declarer,
+    reopener: OrphanReopener,
+  ) {
     this.#storage = storage;
     this.#announcement = announcement;
     this.#orphanAfterMs = orphanAfterMs;
     this.#clock = clock;
     this.#declarer = declarer;
+    this.#reopener = reopener;
   }
 
-  /** Announces for a relay, and then declares in the background if that is due. */
-  announce(background: Set<Promise<void>>): Promise<void> {
-    const announcement = this.#announce();
+  /** Announces for a relay. Then, in the background, reopens its orphans and declares if that is due. */
+  async announce(background: Set<Promise<void>>): Promise<void> {
+    const announcement = this.#announce("delivers");
+    trackInBackground(background, this.#reopener.reopenAfter(announcement));
     const declaration = this.#declareIfDue(announcement, "delivers");
     if (declaration !== undefined) trackInBackground(background, declaration);
-    return announcement;
+    await announcement;
   }
 
-  async #announce(): Promise<void> {
-    this.#attemptedAt = this.#clock.monotonic();
+  /** Returns the receivers that may have orphans, if this process delivers. */
+  async #announce(role: Role): Promise<readonly string[]> {
+    // An announcement for a fire does not look for orphans, so it cannot stand in for the other kind.
+    this.#attemptedAt[role] = this.#attemptedAt.fires = this.#clock.monotonic();
+    let withOrphans: readonly string[] | void;
     try {
-      await this.#storage.announce({ ...this.#announcement, now: this.#clock.now() });
+      const findsOrphans = role === "delivers";
+      withOrphans = await this.#storage.announce({ ...this.#announcement, findsOrphans, now: this.#clock.now() });
     } catch (error) {
       this.#since = undefined;
       throw error;
@@ -53,6 +68,7 @@ export class Announcer {
     if (now - this.#lastAt > this.#orphanAfterMs / 2) this.#since = undefined;
     this.#since ??= now;
     this.#lastAt = now;
+    return withOrphans ?? this.#announcement.receivers;
   }
 
   /**
@@ -63,20 +79,21 @@ export class Announcer {
     return this.#since === undefined ? 0 : this.#lastAt - this.#since;
   }
 
-  /** Announces and declares, each if due. Returns undefined if neither is. Failures are only logged. */
+  /** Announces, with any reopening, and declares, each if due. Returns undefined if neither is. Failures are only logged. */
   announceIfDue(role: Role): Promise<"done" | "unreachable"> | undefined {
     // An announcement protects rows only for `orphanAfter`, so it is repeated well before then.
-    const isDue = this.#clock.monotonic() - this.#attemptedAt >= this.#orphanAfterMs / 3;
-    const announcement = isDue ? this.#announce() : undefined;
+    const isDue = this.#clock.monotonic() - this.#attemptedAt[role] >= this.#orphanAfterMs / 3;
+    const announcement = isDue ? this.#announce(role) : undefined;
+    const reopening = announcement && role === "delivers" ? this.#reopener.reopenAfter(announcement) : undefined;
     const declaration = this.#declareIfDue(announcement, role);
     if (announcement === undefined && declaration === undefined) return undefined;
-    return Promise.all([announcement, declaration]).then(() => "done", (error) => {
+    return Promise.all([announcement, declaration, reopening]).then(() => "done", (error) => {
       log.debug("could not announce the receivers ({error})", { error: errorType(error) });
       return error instanceof DatabaseUnreachable ? "unreachable" : "done";
     });
   }
 
-  #declareIfDue(announcement: Promise<void> | undefined, role: Role): Promise<void> | undefined {
+  #declareIfDue(announcement: Promise<unknown> | undefined, role: Role): Promise<void> | undefined {
     return this.#declarer.isDue(role) ? this.#declarer.declareAfter(announcement, role) : undefined;
   }
 }

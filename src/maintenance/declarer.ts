@@ -30,7 +30,7 @@ export class Declarer {
    * Declares once `announcement` has succeeded, so that both use one connection, and only one waits out an outage.
    * Never rejects, because deliveries do not depend on it.
    */
-  async declareAfter(announcement: Promise<void> | undefined, role: Role): Promise<void> {
+  async declareAfter(announcement: Promise<unknown> | undefined, role: Role): Promise<void> {
     const { storage, identity, clock } = this.#source;
     const startedAt = clock.monotonic();
     // Set now, so that calls in the meantime do not start another write.

@@ -41,6 +41,7 @@ export const DRIVER_SENSITIVE = {
     "the steps of a prune",
     "pruning after a late failure",
     "pruning undelivered work",
+    "orphans",
     "applications that share tables",
   ],
   consuming: ["deduplication", "failure handling", "exact values", "work outside of the database"],

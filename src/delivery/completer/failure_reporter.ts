@@ -101,9 +101,15 @@ function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
   if (attempt.orphanAfterMs <= 0) return;
   warnOnce(core, "orphans", names.receiver, () => {
     log.warn(
-      "deliveries of receiver {receiver} are orphaned, because no process lists it. Unless it was removed on purpose, " +
-        'list it again and run "{command}"',
-      { ...names, command: owedCommand("replay", ["--receiver", names.receiver], ["--status", "orphaned"]) },
+      "deliveries of receiver {receiver} are orphaned, because no process lists it. They run if one lists it again. " +
+        'If it was removed on purpose, run "{command}"',
+      {
+        ...names,
+        command: owedCommand("dismiss", ["--receiver", names.receiver], ["--status", "orphaned"], [
+          "--reason",
+          "removed",
+        ]),
+      },
     );
   });
 }

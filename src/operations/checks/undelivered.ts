@@ -5,7 +5,7 @@ import { owedCommand } from "../../util/command_line.ts";
 import { blockedKeys } from "../monitor/health.ts";
 import { countOf, deliveriesAre, type Finding } from "./finding.ts";
 
-/** Finds the deliveries that only an operator can move: dead ones, those behind them, and orphaned ones. */
+/** Finds the deliveries that need an operator: dead ones, those behind them, and orphaned ones. */
 export async function undeliveredFindings(core: Core, health: HealthRecord): Promise<Finding[]> {
   const findings = health.orphaned > 0 ? [orphanedFinding(health)] : [];
   if (health.dead === 0) return findings;
@@ -43,8 +43,8 @@ function orphanedFinding({ orphaned, receivers }: HealthRecord): Finding {
     id: "W011",
     level: "info",
     what: `${deliveriesAre(orphaned)} orphaned, for ${counts.join(", ")}`,
-    hint: "If they are still needed, deploy a release that lists the receiver, then run " +
-      `\`${owedCommand("replay", ["--status", "orphaned"])}\`. Otherwise use \`${dismissCommand("orphaned")}\``,
+    hint: "If they are still needed, deploy a release that lists the receiver. " +
+      `Otherwise use \`${dismissCommand("orphaned")}\``,
   };
 }
 

@@ -54,6 +54,12 @@ export interface Backend<Client = unknown> extends Storage<Client> {
      */
     dismiss(deliveryIds: readonly string[], note: string, now?: Instant): Promise<number>;
     /**
+     * Makes orphaned rows owed again, and returns their number. They keep their attempts, due time and place in the
+     * queue; `owed_since` starts again, so that the wait does not count toward `giveUpAfter`. Locks the events in id
+     * order, and skips those that are deleted, erased or being pruned.
+     */
+    reopenOrphans(deliveryIds: readonly string[], now?: Instant): Promise<number>;
+    /**
      * Identifies the database that `within` is on, or else the storage's. It may change when the server restarts.
      * Undefined if unknown, as on a replica, to which a proxy may send any read.
      */
@@ -213,7 +219,13 @@ const FALLBACKS: Members<Backend> = {
     deferringDestinations: answer([]),
     parkedMessages: answer([]),
   },
-  applications: { declare: answer(undefined), declarations: answer([]), lastAnnouncements: answer([]) },
+  applications: {
+    declare: answer(undefined),
+    declarations: answer([]),
+    lastAnnouncements: answer([]),
+    requireDeclarations: answer([]),
+    hasEventsOrMessages: answer(false),
+  },
   missedEvents: { coverage: answer([]), find: answer([]), otherRecipients: answer([]) },
   routing: { unrouted: answer(new Map()) },
   failover: { isReadOnly: answer(false), onError: () => {} },

@@ -51,6 +51,7 @@ export const MOVES: readonly Move[] = [
   { from: "dead", action: "dismiss", to: "cancelled" },
   { from: "orphaned", action: "dismiss", to: "cancelled" },
   { from: "dead", action: "requeue", to: "pending" },
+  { from: "orphaned", action: "receiver listed again", to: "pending" },
   { from: "succeeded", action: "replay", to: "pending" },
   { from: "dead", action: "replay", to: "pending" },
   { from: "orphaned", action: "replay", to: "pending" },

@@ -186,6 +186,8 @@ export interface Announcement {
   readonly release: string;
   /** The keys of the receivers that this process registers. */
   readonly receivers: readonly string[];
+  /** Whether to look for their orphaned deliveries, which a role that only fires may not read. Default false. */
+  readonly findsOrphans?: boolean;
   /** The time to record. Default: the database's clock. */
   readonly now?: Instant | undefined;
 }
@@ -376,8 +378,12 @@ export interface Storage<Client = unknown> {
    * keys that are not in `known`, have had a row due for at least `graceMs`, and were not announced in that time.
    */
   strangers(known: readonly string[], graceMs: number, now?: Instant): Promise<string[]>;
-  /** Records that this process registers these receivers, so that other processes do not orphan their deliveries. */
-  announce(announcement: Announcement): Promise<void>;
+  /**
+   * Records that this process registers these receivers, so that other processes do not orphan their deliveries.
+   *
+   * @returns with `findsOrphans`, those that have orphaned deliveries. If a wrapper returns nothing, any of them may.
+   */
+  announce(announcement: Announcement): Promise<readonly string[] | void>;
 
   /**
    * Makes deliveries owed again, in one transaction. Settled ones become due now, or later if the request says so,

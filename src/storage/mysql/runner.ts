@@ -17,6 +17,7 @@ import { messageQueries } from "./statements/messages.ts";
 import { blockedKeyQueries } from "./statements/blocked_keys.ts";
 import { lookupQueries } from "./statements/lookups.ts";
 import { successQueries } from "./statements/successes.ts";
+import { orphanQueries } from "./statements/orphans.ts";
 import { outboxQueries } from "./statements/queries.ts";
 import { relayQueries } from "./statements/relay.ts";
 import { runningAmong } from "./statements/fragments/running.ts";
@@ -92,6 +93,7 @@ function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
     ...blockedKeyQueries(tables),
     ...lookupQueries(tables),
     countReopen: async (session, { deliveries }) => [await countReopen(session, tables, deliveries)],
+    ...orphanQueries(tables),
     ...sampleQueries(tables),
     ...erasureQueries(tables),
     ...strandedQueries(tables),

@@ -237,6 +237,11 @@ export abstract class SqlOperations implements Partial<StorageOperations> {
     return counts!;
   }
 
+  async reopenOrphans(deliveryIds: readonly string[], now?: Instant): Promise<number> {
+    const request = { deliveryIds: validIds(deliveryIds), now };
+    return (await this.#runner.on("reopen orphaned deliveries").run("reopenOrphans", request)).length;
+  }
+
   async prune(request: PruneRequest, now?: Instant): Promise<PruneBatch> {
     const choice = choose(await this.pruneCandidates(request, now), request);
     if (choice.ids.length === 0) return { events: 0, deliveries: 0, next: choice.next };

@@ -154,9 +154,16 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
     return rows.map(({ receiverKey }) => receiverKey);
   }
 
-  async announce({ app, release, receivers, now }: Announcement): Promise<void> {
-    if (receivers.length === 0) return;
-    await this.#runner.on("announce the receivers").run("announce", { receivers, app, release, now });
+  async announce({ app, release, receivers, findsOrphans = false, now }: Announcement): Promise<string[]> {
+    if (receivers.length === 0) return [];
+    const rows = await this.#runner.on("announce the receivers").run("announce", {
+      receivers,
+      app,
+      release,
+      findsOrphans,
+      now,
+    });
+    return rows.flatMap(({ receiverWithOrphans }) => receiverWithOrphans ?? []);
   }
 
   async reopen(events: readonly Reopening[], now?: Instant): Promise<Reopened> {

@@ -106,6 +106,15 @@ for (const { version, url } of postgresUrls()) {
         assert.deepEqual([named.indexes, named.count], [["deliveries_pkey", "events_pkey"], 500]);
       });
 
+      it(`an announcement reads one row for each receiver with orphans, ${when}`, async () => {
+        await sql.unsafe(CLIENT);
+        const announcement = { app: "shop", release: "", receivers: ["adead", "borphaned", "x"], findsOrphans: true };
+        const statement = await dryRun(place.url, place.schema, (storage) => storage.announce(announcement));
+        const { indexes, count } = await read(statement);
+        assert.deepEqual(indexes.filter((index) => index.startsWith("deliveries")), ["deliveries_ended"]);
+        assert.ok(count <= 20, `it read ${count} rows`);
+      });
+
       // 20,000 rows are owed, and an earlier test briefly made 500 more owed.
       it(`a page of failed rows is read by the index of owed ones, ${when}`, async () => {
         // A bitmap scan also counts the index entries of rows that were rolled back.

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import { dead } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -45,6 +46,20 @@ for (const { version, url } of postgresUrls()) {
       });
       assert.equal(await requeued, 1);
       assert.deepEqual((await given.storage.findDeliveries({})).map(({ status }) => status), ["pending"]);
+    });
+
+    it("a prune keeps the event whose orphan is being reopened", async () => {
+      await using given = await GivenSchema.migrated(url, "pg", 6);
+      const id = await oneDead(given);
+      await given.query(`update ${given.table("deliveries")} set status = 'orphaned'`);
+      let reopened: Promise<number> | undefined;
+      await given.begin(async (client) => {
+        await given.say(client, `select 1 from ${given.table("deliveries")} for no key update`);
+        reopened = completeStorage(given.storage).operations.reopenOrphans([id]);
+        await waitFor(() => hasLockWaiter(given), { what: "the reopening to wait for its row" });
+        assert.deepEqual(await prune(given), { events: 0, deliveries: 0, next: null });
+      });
+      assert.equal(await reopened, 1);
     });
 
     it("pruning skips them and does not wait", async () => {

@@ -9,30 +9,25 @@ import { temporaryFile } from "../../support/databases.ts";
 
 const note = receiver(Noted, "note", () => {});
 
-/** Releases that cannot run the receiver `fail`, by the status in which they leave its delivery. */
-const OLDER_RELEASES = {
-  orphaned: [note],
-  dead: [note, receiver(event("cli.other"), "fail", () => {})],
-};
+/** A release in which the receiver `fail` does not get the event. */
+const OLDER_RECEIVERS = [note, receiver(event("cli.other"), "fail", () => {})];
 
-for (const [status, receivers] of Object.entries(OLDER_RELEASES)) {
-  it(`the command in the error of a delivery that a rollback left ${status} reruns only that delivery`, async () => {
-    await using file = temporaryFile();
-    const { storage } = await openStorage(file.url);
-    await storage.migrate();
-    await using current = bind(storage);
-    await using older = createOutbox({ storage, receivers });
-    await current.transaction((tx) => fire(tx, Noted({ n: 1 })));
-    await drainOutbox(older);
-    const [row] = await storage.findDeliveries({ receiverKey: "fail" });
-    assert.equal(row!.status, status);
+it("the command in the error of a delivery that a rollback left dead reruns only that delivery", async () => {
+  await using file = temporaryFile();
+  const { storage } = await openStorage(file.url);
+  await storage.migrate();
+  await using current = bind(storage);
+  await using older = createOutbox({ storage, receivers: OLDER_RECEIVERS });
+  await current.transaction((tx) => fire(tx, Noted({ n: 1 })));
+  await drainOutbox(older);
+  const [row] = await storage.findDeliveries({ receiverKey: "fail" });
+  assert.equal(row!.status, "dead");
 
-    const values: Record<string, string> = { [MODULE_PLACEHOLDER]: app("function"), ID: row!.id, KEY: "fail" };
-    const words = /run "owed (.*?)"/.exec(row!.lastError!)![1]!.split(" ").map((word) => values[word] ?? word);
-    const { code, stderr } = await relay([...words, "--yes"], { env: { DATABASE_URL: file.url } });
-    assert.equal(code, 0, stderr);
-    // This receiver always fails, so its own error shows that it has run. `note` would add a success.
-    assert.deepEqual(await deliverPending(current), { dead: 1 });
-    assert.match((await storage.findDeliveries({ receiverKey: "fail" }))[0]!.lastError!, /no mail server/);
-  });
-}
+  const values: Record<string, string> = { [MODULE_PLACEHOLDER]: app("function"), ID: row!.id };
+  const words = /run "owed (.*?)"/.exec(row!.lastError!)![1]!.split(" ").map((word) => values[word] ?? word);
+  const { code, stderr } = await relay([...words, "--yes"], { env: { DATABASE_URL: file.url } });
+  assert.equal(code, 0, stderr);
+  // This receiver always fails, so its own error shows that it has run. `note` would add a success.
+  assert.deepEqual(await deliverPending(current), { dead: 1 });
+  assert.match((await storage.findDeliveries({ receiverKey: "fail" }))[0]!.lastError!, /no mail server/);
+});

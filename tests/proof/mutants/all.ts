@@ -6,6 +6,7 @@ import { connectionMutants } from "./connections.ts";
 import { databaseClusterMutants } from "./database_clusters.ts";
 import { diagnosisMutants } from "./diagnoses.ts";
 import { dismissMutants } from "./dismiss.ts";
+import { orphanMutants } from "./orphans.ts";
 import { kafkaMutants } from "./kafka.ts";
 import { platformaticMutants } from "./kafka_platformatic.ts";
 import { limitMutants } from "./limits.ts";
@@ -52,6 +53,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...retryMutants,
   ...routingMutants,
   ...dismissMutants,
+  ...orphanMutants,
   ...erasureMutants,
   ...diagnosisMutants,
   ...brokerClusterMutants,

@@ -1,9 +1,10 @@
 /** Calls that compete for a delivery or an event. */
 import assert from "node:assert/strict";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import type { ClaimedDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Fired, Given } from "../../suite/storage/given.ts";
 import { fireKeys, heads } from "../../suite/storage/ordered_given.ts";
-import { aDelivery, anEvent, dead, retryIn, succeeded } from "../../suite/storage/samples.ts";
+import { aDelivery, anEvent, dead, orphaned, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { type Contender, type Race, twice } from "./interleave.ts";
 
 /** After every lease and retention of these races. */
@@ -49,12 +50,24 @@ const requeues = (given: Given, id: string): Contender => ({
   run: async (by) => await by.operations.requeue([id], given.now) > 0,
 });
 
+const reopensOrphan = (given: Given, id: string): Contender => ({
+  waits: true,
+  run: async (by) => await completeStorage(by).operations.reopenOrphans([id], given.now) > 0,
+});
+
 const prunes = (given: Given): Contender => ({
   async run(by) {
     const request = { arm: "ordinary", retentionMs: 1, maxRows: 10, maxEvents: 10, stopping: [] } as const;
     return (await by.operations.prune(request, given.later(LATER_MS))).events > 0;
   },
 });
+
+async function orphanId(given: Given): Promise<string> {
+  await given.fire();
+  const claimed = await given.claimOne();
+  await given.settled(claimed, orphaned);
+  return claimed.fence.id;
+}
 
 async function deadDelivery(given: Given, fields: Fired = {}): Promise<{ event: NewEvent; id: string }> {
   const event = await given.fire(fields);
@@ -157,6 +170,20 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a prune and a replay": async (given) => ({
     contenders: [prunes(given), reopens(given, (await deadDelivery(given)).event)],
   }),
+
+  "two reopenings of an orphan": async (given) => twice(reopensOrphan(given, await orphanId(given))),
+
+  "a prune and the reopening of an orphan": async (given) => ({
+    contenders: [prunes(given), reopensOrphan(given, await orphanId(given))],
+  }),
+
+  "a dismissal and the reopening of an orphan": async (given) => {
+    const id = await orphanId(given);
+    const dismisses: Contender = {
+      run: async (by) => await completeStorage(by).operations.dismiss([id], "removed", given.now) > 0,
+    };
+    return { contenders: [dismisses, reopensOrphan(given, id)] };
+  },
 
   "a prune and a requeue": async (given) => ({
     contenders: [prunes(given), requeues(given, (await deadDelivery(given)).id)],

@@ -1,15 +1,6 @@
 /** What happens to the shop in a year. Each incident has been repaired when its `play` returns. */
 import assert from "node:assert/strict";
-import {
-  backfill,
-  listDeliveries,
-  pause,
-  replayEvents,
-  replayMessages,
-  requeueDead,
-  resume,
-  retryNow,
-} from "../../../mod.ts";
+import { backfill, listDeliveries, pause, replayMessages, requeueDead, resume, retryNow } from "../../../mod.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { type Database, REFUSAL, undoneBy } from "./database.ts";
 import type { Production } from "./production.ts";
@@ -202,9 +193,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
       const orphans = async () => (await listDeliveries(production.web.outbox, { statuses: ["orphaned"] })).deliveries;
       await until("the deliveries to be orphaned", async () => (await orphans()).length >= 3);
       await production.deploy(release);
-      await replayEvents(production.web.outbox, (await orphans()).map(({ eventId }) => eventId), {
-        receivers: ["mail"],
-      });
+      await until("the orphans to be reopened", async () => (await orphans()).length === 0);
     },
   },
   "task queue without a worker": {

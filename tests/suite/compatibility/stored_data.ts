@@ -82,6 +82,8 @@ export function describeStoredData(release: Release, backend: Backend): void {
         "claimed 2",
         "failed 1",
         "failed 2",
+        "orphaned 1",
+        "orphaned 2",
         "pending 1",
         "pending 2",
       ]);
@@ -92,15 +94,13 @@ export function describeStoredData(release: Release, backend: Backend): void {
 
       const eventIds = [...new Set((await rows()).map(({ eventId }) => eventId))];
       await requeueDead(outbox, { receivers: ["dead"] });
-      await replayEvents(outbox, eventIds, { receivers: ["cancelled", "orphaned"] });
+      await replayEvents(outbox, eventIds, { receivers: ["cancelled"] });
       await deliverPending(outbox);
       assert.deepEqual(delivered.splice(0).sort(), [
         "cancelled 1",
         "cancelled 2",
         "dead 1",
         "dead 2",
-        "orphaned 1",
-        "orphaned 2",
       ]);
 
       await drainOutbox(outbox, { now: app.SCHEDULED_FOR });

@@ -89,6 +89,8 @@ const act: Readonly<Record<string, Act>> = {
   },
   dismiss: (given, { fence }) => completeStorage(given.storage).operations.dismiss([fence.id], "gone", given.now),
   requeue: (given, { fence }) => given.storage.operations.requeue([fence.id], given.now),
+  "receiver listed again": (given, { fence }) =>
+    completeStorage(given.storage).operations.reopenOrphans([fence.id], given.now),
   "replay": (given, { event }) => {
     const deliveries = [aDelivery(event, { receiverKey: key })];
     return given.storage.reopen([{ eventId: event.id, deliveries }], given.now);

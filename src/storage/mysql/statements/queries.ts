@@ -3,11 +3,12 @@ import type { EventRecord } from "../../contract/records.ts";
 import { eventColumns, instant, nullable, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/backend_queries/outbox.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { select } from "../select.ts";
+import { select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, escapedSql, micros, raw, type SqlText, when } from "../escaped_sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
+import { receiversWithOrphans } from "./orphans.ts";
 import { keepsItsTime } from "../../contract/applications.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
@@ -70,7 +71,7 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
      * Records that a release lists these receivers. Locks their rows in key order, so that concurrent announcements
      * cannot deadlock. Also deletes the expired announcements of other releases, and skips any that are locked.
      */
-    announce: (session, { receivers, app, release, now }) =>
+    announce: (session, { receivers, app, release, findsOrphans, now }) =>
       session.atomically(async (tx) => {
         const rows = [...new Set(receivers)].sort().map((key) =>
           escapedSql`(${key}, ${app}, ${release}, ${clock(now)})`
@@ -93,14 +94,18 @@ export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> 
           where expired.app = ${app}
             and expired.release <> ${release}
             and expired.last_seen < ${clock(now)} - ${micros(ANNOUNCEMENT_RETENTION_MS)}`;
-        // Usually none has expired, so look without locks first.
-        if ((await select(tx, { sql: selectExpired, columns: primaryKey })).length === 0) return [];
+        // Usually none has expired, so look without locks first. An expired one is a null in this result.
+        const found = await selectUnion(tx, [
+          { sql: selectExpired, columns: { receiverWithOrphans: nullable(text("null")) } },
+          ...findsOrphans && receivers.length > 0 ? [receiversWithOrphans(tables, receivers)] : [],
+        ]);
+        if (found.every(({ receiverWithOrphans }) => receiverWithOrphans !== null)) return found;
         const locked = await select(tx, {
           sql: (columns) => escapedSql`${selectExpired(columns)} for update skip locked`,
           columns: primaryKey,
         });
         await deleteRows(tx, announcements, locked);
-        return [];
+        return found;
       }),
 
     /** Stores an app's declarations. Locks their rows in one order, so that two of its processes cannot deadlock. */

@@ -130,7 +130,7 @@ function eventIdsOf(deliveries: readonly { readonly eventId: string }[]): string
 }
 
 /** Locks the events that may still get deliveries, and returns their ids. Waits in id order, to avoid deadlocks. */
-async function lockEvents(tx: MysqlSession, tables: MysqlTables, ids: readonly string[]): Promise<Set<string>> {
+export async function lockEvents(tx: MysqlSession, tables: MysqlTables, ids: readonly string[]): Promise<Set<string>> {
   const locked = await select(tx, {
     sql: (columns) =>
       escapedSql`

@@ -5,6 +5,7 @@ import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
 import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
+import { hasOrphans } from "./orphans.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
@@ -22,6 +23,47 @@ export function queryStatements(owed: string) {
           ${hasIds ? `and event.id = any(${ids})` : ""}
         order by event.recorded_at, event.id`,
       columns: eventColumns("event"),
+    })
+  );
+
+  /**
+   * Records that a release lists these receivers. Locks their rows in key order, so that concurrent announcements
+   * cannot deadlock. Also deletes the expired announcements of other releases, and skips any that are locked.
+   */
+  const announce = variants(({ findsOrphans }: { findsOrphans: boolean }) =>
+    statement({
+      name: "announce",
+      parameters: {
+        receivers: parameter.json<readonly string[]>(),
+        app: parameter.text,
+        release: parameter.text,
+        now: parameter.clock,
+      },
+      sql: ({ receivers, app, release, now }, columns) => `
+        with deleted as (
+          delete from ${owed}.receivers announcement
+          where (announcement.receiver_key, announcement.app, announcement.release) in (
+            select expired.receiver_key, expired.app, expired.release
+            from ${owed}.receivers expired
+            where expired.app = ${app}
+              and expired.release <> ${release}
+              and expired.last_seen < ${now} - interval '${ANNOUNCEMENT_RETENTION_DAYS} days'
+            for update skip locked
+          )
+        ),
+        announced as (
+          insert into ${owed}.receivers as existing (receiver_key, app, release, last_seen)
+          select distinct receiver.key, ${app}, ${release}, ${now}
+          from json_array_elements_text(${receivers}) receiver(key)
+          order by receiver.key
+          on conflict (receiver_key, app, release) do update
+          set last_seen = greatest(existing.last_seen, excluded.last_seen)
+          returning existing.receiver_key
+        )
+        select ${columns}
+        from announced
+        where ${findsOrphans ? hasOrphans(owed, "announced.receiver_key") : "false"}`,
+      columns: { receiverWithOrphans: text("announced.receiver_key") },
     })
   );
 
@@ -71,37 +113,7 @@ export function queryStatements(owed: string) {
       columns: { receiverKey: text("oldest.receiver_key") },
     }),
 
-    /**
-     * Records that a release lists these receivers. Locks their rows in key order, so that concurrent announcements
-     * cannot deadlock. Also deletes the expired announcements of other releases, and skips any that are locked.
-     */
-    announce: statement({
-      name: "announce",
-      parameters: {
-        receivers: parameter.json<readonly string[]>(),
-        app: parameter.text,
-        release: parameter.text,
-        now: parameter.clock,
-      },
-      sql: ({ receivers, app, release, now }) => `
-        with deleted as (
-          delete from ${owed}.receivers announcement
-          where (announcement.receiver_key, announcement.app, announcement.release) in (
-            select expired.receiver_key, expired.app, expired.release
-            from ${owed}.receivers expired
-            where expired.app = ${app}
-              and expired.release <> ${release}
-              and expired.last_seen < ${now} - interval '${ANNOUNCEMENT_RETENTION_DAYS} days'
-            for update skip locked
-          )
-        )
-        insert into ${owed}.receivers as existing (receiver_key, app, release, last_seen)
-        select distinct receiver.key, ${app}, ${release}, ${now}
-        from json_array_elements_text(${receivers}) receiver(key)
-        order by receiver.key
-        on conflict (receiver_key, app, release) do update
-        set last_seen = greatest(existing.last_seen, excluded.last_seen)`,
-    }),
+    announce: ({ findsOrphans }) => announce({ findsOrphans }),
 
     /** Stores an app's declarations. Locks their rows in key order, so that two of its processes cannot deadlock. */
     declare: statement({

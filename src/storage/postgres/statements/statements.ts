@@ -26,6 +26,7 @@ import { pruneStatements } from "./prune.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
 import { operationStatements } from "./operations.ts";
+import { orphanStatements } from "./orphans.ts";
 import { settleStatements } from "./settle.ts";
 import { type PostgresQueries, prepared, statement } from "./statement.ts";
 import { successStatements } from "./successes.ts";
@@ -63,6 +64,7 @@ export function statementsOf(name: string) {
     ...acknowledgeStatements(owed),
     ...failureStatements(owed),
     ...reopenStatements(owed),
+    ...orphanStatements(owed),
     ...blockedKeyStatements(owed),
     ...operationStatements(owed),
     ...cancellationStatements(owed),

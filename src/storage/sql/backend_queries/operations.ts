@@ -9,6 +9,8 @@ import type { List, Now, Optional, Query } from "./query.ts";
 export interface OperationQueries {
   /** Counts, in one row, the deliveries that a replay would reopen and add. */
   countReopen: Query<{ deliveries: readonly NewDelivery[] }, Reopened>;
+  /** Makes those of the deliveries that are orphaned owed again, and returns a row for each. */
+  reopenOrphans: Query<{ deliveryIds: List; now: Now }>;
 
   /**
    * Finds when each receiver last succeeded. One that never has is left out, or has a null time. One more row, whose

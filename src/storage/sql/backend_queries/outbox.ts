@@ -16,8 +16,14 @@ export interface OutboxQueries {
    */
   unlistedReceivers: Query<{ known: List; graceMs: number; now: Now }, { receiverKey: string }>;
 
-  /** Records that a release of an app lists these receivers, and deletes its other releases' expired announcements. */
-  announce: Query<{ receivers: List; app: string; release: string; now: Now }>;
+  /**
+   * Records that a release of an app lists these receivers, and deletes its other releases' expired announcements. With
+   * `findsOrphans`, returns those that have orphaned deliveries, and possibly nulls.
+   */
+  announce: Query<
+    { receivers: List; app: string; release: string; findsOrphans: boolean; now: Now },
+    { receiverWithOrphans: string | null }
+  >;
 
   /** Stores an app's declarations, in place of those with the same kind and name. */
   declare: Query<{ app: string; declarations: readonly Declaration[]; now: Now }>;

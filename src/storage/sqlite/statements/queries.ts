@@ -1,8 +1,9 @@
 /** SQLite's statements for `OutboxQueries`, which says what each is for. */
 import { type Declaration, keepsItsTime } from "../../contract/applications.ts";
-import { eventColumns, text } from "../../sql/columns.ts";
+import { eventColumns, nullable, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
+import { hasOrphans } from "./orphans.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
@@ -10,7 +11,8 @@ import type { Tables } from "./tables.ts";
 const ANNOUNCEMENT_RETENTION_MICROS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000_000;
 
 /** Builds the statements that find events and track which receivers exist. */
-export function queryStatements({ events, deliveries, receivers: announcements, declarations: stored }: Tables) {
+export function queryStatements(tables: Tables) {
+  const { events, deliveries, receivers: announcements, declarations: stored } = tables;
   /** Each set of filters has its own text, because `? is null or ...` would keep SQLite from using an index. */
   const findEvents = variants(({ hasName, hasIds }: { hasName: boolean; hasIds: boolean }) =>
     statement({
@@ -70,13 +72,19 @@ export function queryStatements({ events, deliveries, receivers: announcements, 
     announce: [
       statement({
         parameters: { receivers: parameter.list, app: parameter.text, release: parameter.text, now: parameter.clock },
-        sql: ({ receivers, app, release, now }) => `
+        sql: ({ receivers, app, release, now }, columns) => `
           insert into ${announcements} (receiver_key, app, release, last_seen)
           select receiver.value, ${app}, ${release}, ${now}
           from json_each(${receivers}) receiver
           where true -- Without this, SQLite would parse the next ON as part of a join.
           on conflict (receiver_key, app, release) do update
-          set last_seen = max(last_seen, excluded.last_seen)`,
+          set last_seen = max(last_seen, excluded.last_seen)
+          returning ${columns}`,
+        columns: {
+          receiverWithOrphans: nullable(
+            text(`iif(${hasOrphans(tables, `${announcements}.receiver_key`)}, receiver_key, null)`),
+          ),
+        },
       }),
       statement({
         parameters: { app: parameter.text, release: parameter.text, now: parameter.clock },

@@ -33,6 +33,7 @@ import { pruneTargetStatements } from "./prune_targets.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
 import { operationStatements } from "./operations.ts";
+import { orphanStatements } from "./orphans.ts";
 import { settleStatements } from "./settle.ts";
 import type { SqliteQueries } from "./statement.ts";
 import { successStatements } from "./successes.ts";
@@ -56,6 +57,7 @@ export function statementsFor(names: Names) {
     ...settleStatements(tables),
     ...failureStatements(tables),
     ...reopenStatements(tables),
+    ...orphanStatements(tables),
     ...blockedKeyStatements(tables),
     ...operationStatements(tables),
     ...cancellationStatements(tables),

@@ -58,6 +58,7 @@ const SEEKS: Record<string, StorageCall> = {
   addMissing: ({ operations }) => operations.eventLog.addMissing(REOPENED[0]!.deliveries),
   countReopen: ({ operations }) => operations.countReopen(REOPENED),
   requeue: ({ operations }) => operations.requeue(["1"]),
+  reopenOrphans: ({ operations }) => operations.reopenOrphans(["1"]),
   cancel: ({ operations }) => operations.cancel(["1"], "why"),
   dismiss: ({ operations }) => operations.dismiss(["1"], "why"),
   retract: (storage) => storage.transaction((tx) => storage.retract(tx, ["a"])),

@@ -1,5 +1,17 @@
 import assert from "node:assert/strict";
-import { type CreateOutboxOptions, deliverPending, drainOutbox, receiver } from "../../../../mod.ts";
+import {
+  type CreateOutboxOptions,
+  deliverPending,
+  deliverTask,
+  dismissDeliveries,
+  drainOutbox,
+  event,
+  type Outbox,
+  receiver,
+  type TaskMessage,
+} from "../../../../mod.ts";
+import { runOnce } from "../../../../src/relay/run_once.ts";
+import { backgroundWork } from "../../../support/relay.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
@@ -24,7 +36,115 @@ async function removed(given: Given, options: Partial<CreateOutboxOptions> = {})
 const announce = (given: Given, { clock }: ReturnType<typeof clocked>) =>
   given.storage.announce({ app: "app", release: "other", receivers: ["gone"], now: clock.now() });
 
+/** Orphans every due delivery, as a release without receivers would. */
+async function orphanAll(given: Given, firing: Outbox, orphaned: number): Promise<void> {
+  await backgroundWork(firing);
+  assert.deepEqual(await drainOutbox(given.outbox([])), { orphaned });
+}
+
+/** The ways in which a process delivers. Each resolves once nothing is owed. */
+const DELIVERERS: Record<string, (given: Given, outbox: Outbox) => Promise<unknown>> = {
+  "a pass": (_, outbox) => deliverPending(outbox),
+  "a drain": (_, outbox) => drainOutbox(outbox),
+  "a single run": (_, outbox) => runOnce(outbox, { deadlineMs: 600_000, concurrency: 1, signal: undefined }),
+  async "a relay"(given, outbox) {
+    await using _relay = await given.relay(outbox, { concurrency: 1 });
+    await waitFor(
+      async () =>
+        (await given.rows()).every(({ status }) => status !== "orphaned") && (await given.storage.health()).owed === 0,
+      { what: "the deliveries" },
+    );
+  },
+};
+
+const Moved = event<{ step: number }>("parcel.moved", { key: () => "parcel-1" });
+
+const reopeningCases: Cases = Object.fromEntries(
+  Object.entries(DELIVERERS).flatMap(([name, deliver]) => [
+    [`${name} runs the orphans of a receiver that is back, but not a dismissed one`, async (given: Given) => {
+      const before = given.outbox([onOrder("mail")]);
+      await given.fire(before, order(1), order(2), order(3));
+      await orphanAll(given, before, 3);
+      await dismissDeliveries(before, { deliveryIds: [(await given.rows())[1]!.id], reason: "sent by hand" });
+      const sent: number[] = [];
+      const outbox = given.outbox([onOrder("mail", ({ orderId }) => void sent.push(orderId))]);
+      // Its announcement after a fire does not look for orphans.
+      await given.fire(outbox, order(4));
+      await backgroundWork(outbox);
+      await deliver(given, outbox);
+      assert.deepEqual(sent.toSorted(), [1, 3, 4]);
+    }],
+
+    [`${name} runs an ordering key's orphans before its later deliveries`, async (given: Given) => {
+      const steps: number[] = [];
+      const track = receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true });
+      const before = given.outbox([track]);
+      await given.fire(before, Moved({ step: 1 }), Moved({ step: 2 }));
+      await orphanAll(given, before, 2);
+      await given.fire(before, Moved({ step: 3 }));
+      await deliver(given, given.outbox([track]));
+      assert.deepEqual(steps, [1, 2, 3]);
+    }],
+  ]),
+);
+
 export const orphanCases: Cases = {
+  ...reopeningCases,
+
+  "a reopened orphan keeps its attempts, due time and place in the queue": async (given) => {
+    const mail = failing("mail", { due: { minutes: 1 } });
+    const first = clocked(given, [mail]);
+    await given.fire(first.outbox, order());
+    assert.deepEqual(await living(first, 2), { failed: 1 });
+    const failed = await given.row("mail");
+    assert.deepEqual(await living(clocked(given, [onOrder("other")]), 40), { orphaned: 1 });
+    const outbox = given.outbox([mail]);
+    await deliverPending(outbox, { limit: 0 });
+    await backgroundWork(outbox);
+    const { status, attempts, dueAt, availableAt } = await given.row("mail");
+    assert.deepEqual([status, attempts, dueAt, availableAt], ["pending", 1, failed.dueAt, failed.availableAt]);
+  },
+
+  "a process that only fires reopens nothing": async (given) => {
+    const before = given.outbox([onOrder("mail")]);
+    await given.fire(before, order(1));
+    await orphanAll(given, before, 1);
+    const web = given.outbox([onOrder("mail")]);
+    await given.fire(web, order(2));
+    await backgroundWork(web);
+    assert.deepEqual(await given.outcomes(), ["mail orphaned 0", "mail pending 0"]);
+  },
+
+  "a task worker reopens the orphans of its receivers": async (given) => {
+    const messages: TaskMessage[] = [];
+    const tasks = { enqueue: (message: TaskMessage) => Promise.resolve(void messages.push(message)) };
+    const encode = receiver(StockReserved, "encode", () => {}, { site: "task" });
+    const before = given.outbox([onOrder("mail")]);
+    await given.fire(before, order());
+    await orphanAll(given, before, 1);
+    const relay = given.outbox([encode], { tasks });
+    await given.fire(relay, StockReserved({ orderId: 1 }));
+    await deliverPending(relay);
+    const worker = given.outbox([encode, onOrder("mail")], { tasks });
+    assert.equal(await deliverTask(worker, messages[0]!), "succeeded");
+    await backgroundWork(worker);
+    assert.deepEqual(await given.outcomes(), ["mail pending 0", "encode succeeded 1"]);
+  },
+
+  "a wrapper whose announce returns nothing still reopens orphans": async (given) => {
+    const before = given.outbox([onOrder("mail")]);
+    await given.fire(before, order());
+    await orphanAll(given, before, 1);
+    const storage = given.changed({
+      announce: async (announcement) => void await given.storage.announce(announcement),
+    });
+    const outbox = given.outbox([onOrder("mail")], { storage });
+    await deliverPending(outbox);
+    await backgroundWork(outbox);
+    await deliverPending(outbox);
+    assert.deepEqual(await given.outcomes(), ["mail succeeded 1"]);
+  },
+
   "an unknown receiver's row is orphaned after the grace period": async (given) => {
     const process = await removed(given);
     assert.deepEqual(await living(process, 14), { succeeded: 1 });
@@ -33,7 +153,7 @@ export const orphanCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["stays succeeded 1", "gone orphaned 0"]);
     assert.match((await given.row("gone")).lastError!, /No process has listed receiver "gone" lately/);
     assert.match(given.logs.problems().join("\n"), /^warning: deliveries of receiver gone are orphaned[^\n]*$/);
-    assert.match(given.logs.problems()[0]!, /run "owed replay \S+ --receiver gone --status orphaned"$/);
+    assert.match(given.logs.problems()[0]!, /run "owed dismiss .*--receiver gone --status orphaned --reason removed"$/);
   },
 
   "each row's grace period starts at its due time": async (given) => {

@@ -8,7 +8,6 @@ import {
   publish,
   type Receiver,
   receiver,
-  replayDeliveries,
   replayEvents,
   requeueDead,
 } from "../../../../mod.ts";
@@ -42,16 +41,12 @@ export const storedAdviceCases: Cases = {
   "the stored advice for an undeclared event runs only the dead delivery": (given) =>
     recoversFromRollback(given, receiver(StockReserved, "mail", nothing)),
 
-  "the stored advice for an orphan runs only that delivery, even if it is followed twice": async (given) => {
+  "the stored advice for an orphan runs only that delivery": async (given) => {
     const both = given.outbox([onOrder("ledger"), onOrder("mail")]);
     await given.fire(both, order());
     await drainOutbox(given.outbox([onOrder("ledger")]));
-    assert.match((await given.row("mail")).lastError!, /call replayDeliveries with receivers and status: "orphaned"$/);
-
-    for (const expected of [{ succeeded: 1 }, {}]) {
-      await replayDeliveries(both, { receivers: ["mail"], status: "orphaned" });
-      assert.deepEqual(await deliverPending(both), expected);
-    }
+    assert.match((await given.row("mail")).lastError!, /this delivery runs if one lists it again$/);
+    assert.deepEqual(await drainOutbox(both), { succeeded: 1 });
     assert.deepEqual(await given.outcomes(), ["ledger succeeded 1", "mail succeeded 1"]);
   },
 
