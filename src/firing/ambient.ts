@@ -45,10 +45,12 @@ export const NO_SCOPE: ScopeValues = Object.freeze({
   suppressions: [],
 });
 
-/** What `fire(outbox, ...)` needs from the enclosing call of `joining`. */
+/** What `fire(outbox, ...)` and a nested transaction need from the enclosing call of `joining`. */
 export interface JoiningCall {
   /** Whether the calling task has joined a transaction that is still open. */
   hasOpenTransaction(): Promise<boolean>;
+  /** The transactions that the calling task has joined, unless they are known to have ended. */
+  joinedByCaller(): StorageTransaction[];
   /** Post-commit work that must wait until the call ends. */
   readonly deferred: (() => Promise<void>)[];
 }

@@ -33,7 +33,11 @@ export async function joinTransactions<R, Client>(
   const scopes: TxScope<Client>[] = [];
   const open = new OpenJoins(core.storage.capabilities.singleWriter);
   const deferred: (() => Promise<void>)[] = [];
-  const current = withTransaction(core as Core, { hasOpenTransaction: () => open.includesCaller(), deferred });
+  const current = withTransaction(core as Core, {
+    hasOpenTransaction: () => open.includesCaller(),
+    joinedByCaller: () => open.joinedByCaller(),
+    deferred,
+  });
   const join: Join<Client> = (client) => {
     signal?.throwIfAborted();
     const scope = TxScope.join(core, client);

@@ -56,6 +56,13 @@ export class OpenJoins {
     return false;
   }
 
+  /** The transactions that the calling task has joined, unless they are known to have ended. */
+  joinedByCaller(): StorageTransaction[] {
+    const found: StorageTransaction[] = [];
+    for (let joined = this.#ofCaller(); joined !== undefined; joined = joined.previous) found.push(joined.tx);
+    return found.filter((tx) => backendOf(tx).isOpen !== false);
+  }
+
   /**
    * The calling task's latest join. With a single writer it is any task's, because any transaction blocks the caller.
    */

@@ -3,7 +3,7 @@ import { captureContext } from "../util/async_context.ts";
 import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
 import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { ChainStep } from "./chain.ts";
-import { enclosingHolders, nestedTransaction } from "./nested_transaction.ts";
+import { enclosingTransactions, nestedTransaction } from "./nested_transaction.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
 /**
@@ -17,12 +17,12 @@ export function ownTransaction<R, Client>(
   signal?: AbortSignal,
   onEnded?: () => void,
 ): Promise<R> {
-  const holders = enclosingHolders(core.storage);
-  if (holders === undefined) return commitAndFollowUp(core, work, signal, onEnded);
-  return nestedTransaction(core.storage, holders, (onBegun) => {
-    const workOnceBegun = (tx: TxScope<Client>): Promise<R> | R => {
-      onBegun();
-      return work(tx);
+  const enclosing = enclosingTransactions(core.storage);
+  if (enclosing === undefined) return commitAndFollowUp(core, work, signal, onEnded);
+  return nestedTransaction(core.storage, enclosing, (onBegun) => {
+    const workOnceBegun = async (tx: TxScope<Client>): Promise<R> => {
+      await onBegun(tx as TxScope);
+      return await work(tx);
     };
     return commitAndFollowUp(core, workOnceBegun, signal, onEnded);
   });

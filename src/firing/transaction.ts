@@ -163,6 +163,11 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     return this.#veto;
   }
 
+  /** Whether the work has ended. A veto then comes too late to prevent the commit. */
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   /** How many fires and savepoints the commit has yet to wait for. */
   get pendingCount(): number {
     return this.#tracker.pendingCount;

@@ -10,6 +10,16 @@ export interface TransactionPool {
   readonly identity: object;
   /** Whether no connection can become free until the code in one of these open transactions continues. */
   isExhaustedBy(transactions: readonly StorageTransaction[]): boolean | Promise<boolean>;
+  /** Identifies a transaction that has just begun inside another. */
+  nestedSession(nested: StorageTransaction): NestedSession | Promise<NestedSession>;
+}
+
+/** The server's session of a transaction that was opened inside another. */
+export interface NestedSession {
+  /** Whether it waits for a lock of `outer`, which runs no statement. */
+  waitsFor(outer: StorageTransaction): Promise<boolean>;
+  /** Fails the statement that waits for `outer`, if possible. Absent if the server ends such waits by default. */
+  cancelWait?(outer: StorageTransaction): Promise<void>;
 }
 
 /**
@@ -34,4 +44,12 @@ export async function isPoolExhaustedBy(
   transactions: readonly StorageTransaction[],
 ): Promise<boolean> {
   return await pools.get(storage.capabilities)?.isExhaustedBy(transactions) ?? false;
+}
+
+/** See {@linkcode TransactionPool.nestedSession}. Undefined for a storage whose pool is unknown. */
+export async function nestedSessionOf(
+  storage: Storage,
+  nested: StorageTransaction,
+): Promise<NestedSession | undefined> {
+  return await pools.get(storage.capabilities)?.nestedSession(nested);
 }

@@ -36,6 +36,7 @@ import { lockKeys } from "./key_locks.ts";
 import { LockSweeper } from "./lock_sweeper.ts";
 import { MysqlMigrator } from "./migrations/migrator.ts";
 import { firstDue, nextDue, nextDueInOrder } from "./statements/next_due.ts";
+import { nestedSession } from "./nested_session.ts";
 import { MysqlOperations } from "./operations.ts";
 import { claimNamedInOrder, claimOrdered, claimTargetsInOrder } from "./ordering.ts";
 import { retract } from "./statements/fire.ts";
@@ -90,6 +91,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
       // Transactions that wait for the locks of these need not be counted, because the server ends such waits.
       isExhaustedBy: (transactions) =>
         transactions.filter((tx) => MysqlTransaction.of(tx).isIdle).length >= connections.capacity,
+      nestedSession: (nested) => nestedSession(connections, nested),
     });
     connections.pendingMigrations = () => this.#migrator.pending();
     registerOrigin(this);

@@ -2,7 +2,7 @@ import { integer } from "../sql/columns.ts";
 import type { StorageTransaction } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
 import { query, runOn, statement } from "./statements/statement.ts";
-import { asPostgres } from "./transaction.ts";
+import { asPostgres, type PostgresTransaction } from "./transaction.ts";
 
 /** The sessions that wait for this session's locks, directly or behind each other. */
 const BLOCKED_SESSIONS = statement({
@@ -31,12 +31,14 @@ export async function isExhaustedBy(
   if (idle.length >= connections.capacity) return true;
   // Unless this storage's transactions fill the pool, the wait for a connection has a deadline.
   if (!connections.isFull) return false;
-  // The pool has no other connection on which to ask. A transaction without statements has no locks, and a query would
-  // keep it from setting its isolation level.
-  const answers = await Promise.all(
-    idle.filter(({ tracker }) => tracker?.hasSentStatements)
-      .map(async (tx) => await query(runOn(tx.joined, false), BLOCKED_SESSIONS, {})),
-  );
-  const blocked = new Set(answers.flat().map(({ pid }) => pid));
+  // The pool has no other connection on which to ask.
+  const blocked = new Set((await Promise.all(idle.map(blockedSessions))).flat());
   return idle.length + blocked.size >= connections.capacity;
+}
+
+/** The process ids of the sessions that wait for this transaction's locks. */
+export async function blockedSessions(tx: PostgresTransaction<unknown>): Promise<number[]> {
+  // A transaction without statements has no locks, and a query would keep it from setting its isolation level.
+  if (tx.tracker?.hasSentStatements === false) return [];
+  return (await query(runOn(tx.joined, false), BLOCKED_SESSIONS, {})).map(({ pid }) => pid);
 }

@@ -49,6 +49,7 @@ import { Migrator } from "./migrations/migrator.ts";
 import { PostgresOperations, renewOwnClaims } from "./operations.ts";
 import { claimOnlyInOrder, claimOrdered, claimTargetsInOrder, handOver, nextDueInOrder } from "./ordering.ts";
 import { isExhaustedBy } from "./exhausted_pool.ts";
+import { nestedSession } from "./nested_session.ts";
 import { runTransaction, runWrite } from "./run_transaction.ts";
 import { acceptEvents, addMissing, reopen } from "./reopen.ts";
 import { rolesScript } from "./roles.ts";
@@ -109,6 +110,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     registerPool(this.capabilities, {
       identity: connections.identity,
       isExhaustedBy: (transactions) => isExhaustedBy(connections, transactions),
+      nestedSession,
     });
     registerOrigin(this);
     registerCleanupFinder(this, cleanupFinderOn(runner));

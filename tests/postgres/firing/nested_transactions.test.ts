@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import { createOutbox } from "../../../mod.ts";
+import { createOutbox, type Tx } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import {
   assertBreaksDeadlock,
   assertSomeRejected,
+  LOCK_DEADLOCK,
   nestedTransactionCases,
+  passingLockChecks,
   passStandstill,
   poolSizeOf,
 } from "../../suite/firing/nested_transactions.ts";
@@ -37,8 +39,12 @@ for (const [name, open] of Object.entries(setups)) {
       const { schema, sql } = cleanup.use(await freshSchema(url));
       const storage = cleanup.use(open(url, schema));
       await storage.migrate();
+      const stock = `${schema}.stock`;
+      await sql.unsafe(`create table ${stock} as select 0 as sold`);
       return {
         storage,
+        stock,
+        sold: async () => (await sql.unsafe(`table ${stock}`))[0]!.sold,
         async lock() {
           const session = cleanup.adopt(await sql.reserve(), (session) => session.release());
           await session`select pg_advisory_lock(hashtext(${schema}))`;
@@ -48,6 +54,28 @@ for (const [name, open] of Object.entries(setups)) {
           };
         },
       };
+    });
+
+    it("may set its isolation level", async () => {
+      await using database = await freshSchema(url);
+      await using storage = open(url, database.schema);
+      await using outbox = createOutbox({ storage, receivers: [] });
+      await outbox.transaction(() =>
+        outbox.transaction((tx) => runOn(tx.client, "set transaction isolation level serializable"))
+      );
+    });
+
+    it("rejects when its COMMIT waits for the outer one", async () => {
+      await using database = await freshSchema(url);
+      const { schema, sql } = database;
+      await sql.unsafe(`create table ${schema}.seats (id int unique deferrable initially deferred)`);
+      await using storage = open(url, schema);
+      await using outbox = createOutbox({ storage, receivers: [] });
+      const book = (tx: Tx) => runOn(tx.client, `insert into ${schema}.seats values (1)`);
+      const request = outbox.transaction((tx) => book(tx).then(() => outbox.transaction(book)));
+      await passingLockChecks(request);
+      await assert.rejects(request, LOCK_DEADLOCK);
+      assert.equal((await sql.unsafe(`table ${schema}.seats`)).length, 0);
     });
 
     it("rejects when the pool's other transactions wait for the outer one's row", async () => {
@@ -84,6 +112,22 @@ describe("a nested transaction on a shared pool", () => {
     await using orders = createOutbox({ storage: postgresStorage(pool, { schema: "orders" }), receivers: [] });
     await using billing = createOutbox({ storage: postgresStorage(pool, { schema: "billing" }), receivers: [] });
     await assertBreaksDeadlock(orders, () => billing.transaction(() => {}));
+  });
+
+  it("rejects when it waits for a transaction of outbox.joining", async () => {
+    await using database = await freshSchema(url);
+    const { schema, sql } = database;
+    await sql.unsafe(`create table ${schema}.stock as select 0 as sold`);
+    await using outbox = createOutbox({ storage: postgresStorage(sql, { schema }), receivers: [] });
+    const sell = (client: unknown) => runOn(client, `update ${schema}.stock set sold = sold + 1`);
+    const request = outbox.joining((join) =>
+      sql.begin(async (trx) => {
+        await sell(join(trx).client);
+        await outbox.transaction((tx) => sell(tx.client));
+      })
+    );
+    await passingLockChecks(request);
+    await assert.rejects(request, LOCK_DEADLOCK);
   });
 
   it("times out with the remedy when the application holds the other connections", async () => {

@@ -6,6 +6,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshDatabase } from "../../support/databases.ts";
+import { timingOut } from "../../support/manual_time.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 
@@ -34,6 +35,15 @@ for (const timeout of ["the storage's", "the pool's"]) {
     await client.query("rollback");
   });
 }
+
+it("a request names the shared pool when the application holds all of it", async () => {
+  await using stack = new AsyncDisposableStack();
+  const { url } = stack.use(await freshDatabase());
+  const pool = stack.adopt(new Pool({ connectionString: url, max: 1 }), (pool) => pool.end());
+  stack.adopt(await pool.connect(), (client) => client.release());
+  const storage = stack.adopt(postgresStorage(pool), (storage) => storage.close());
+  await assert.rejects(timingOut(storage.health()), /every connection of the shared pool is in use.*lower concurrency/);
+});
 
 it("fire(tx, Event, payload) says to call the event", async () => {
   await using outbox = createOutbox({ storage: postgresStorage("postgres://127.0.0.1:1/none"), receivers: [] });

@@ -192,6 +192,14 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/firing/own_database.ts", "tests/postgres/storage/own_database.test.ts", [
     ["a join on another database is refused", "ours === theirs", "true", "refuses another database"],
   ]),
+  ...mutantsOf("src/firing/nested_transaction.ts", "tests/mysql/firing/nested_transactions.test.ts", [
+    [
+      "a nested transaction that was rejected never commits",
+      "    void scope!.markRollbackOnly(lockDeadlock);\n",
+      "",
+      "and never commits",
+    ],
+  ]),
   ...mutantsOf("src/firing/open_joins.ts", OUTBOX, [
     [
       "fire(outbox) is refused in an open joined transaction",

@@ -12,11 +12,12 @@ import {
   receiver,
   type Tx,
 } from "../../../mod.ts";
+import { LOCK_CHECK_MS } from "../../../src/firing/lock_deadlock.ts";
 import { STANDSTILL_MS } from "../../../src/firing/pool_deadlock.ts";
 import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { runOn } from "../../support/postgres_setups.ts";
-import { turn, waitFor, withinHangLimit } from "../../support/wait_for.ts";
+import { takeTime, turn, waitFor, withinHangLimit } from "../../support/wait_for.ts";
 import { recordLogs } from "../outbox/logs.ts";
 import { range } from "../storage/samples.ts";
 
@@ -67,9 +68,23 @@ export async function assertBreaksDeadlock(outer: Outbox, nest: (tx: Tx) => Prom
   return await assertSomeRejected(requests);
 }
 
+export const LOCK_DEADLOCK = /inside another: it waits for a lock of the outer one.*Pass the open transaction on/;
+
+/** Lets the time between checks for a blocked transaction pass, until `work` ends or `limit` checks were due. */
+export async function passingLockChecks<R>(work: Promise<R>, limit = Infinity): Promise<void> {
+  const ended = work.then(() => true, () => true);
+  // A check's own statements time out after eight such steps, so each step leaves them more time than the last.
+  for (let step = 1; step <= limit && !await Promise.race([ended, takeTime(50 * step)]); step++) {
+    await passDeadlines(LOCK_CHECK_MS);
+  }
+}
+
 /** A migrated database. */
 export interface NestingSetup {
   readonly storage: Storage;
+  /** A table with one row, whose integer `sold` is 0. */
+  readonly stock: string;
+  sold(): Promise<unknown>;
   /** Takes a lock outside the pool. Gives a statement that waits for it. */
   lock(): Promise<{ readonly statement: string; release(): Promise<unknown> }>;
 }
@@ -95,6 +110,59 @@ export function nestedTransactionCases(open: (cleanup: AsyncDisposableStack) => 
     assert.equal((await outbox.storage.findEvents({})).length, 3);
     assert.equal(logs.problems("firing").length, 1);
     assert.match(logs.problems("firing")[0]!, /inside another.*Pass the open transaction on/);
+  });
+
+  test("rejects when it waits for the outer one's lock, and never commits", async (outbox, _size, { stock, sold }) => {
+    const sell = (tx: Tx, count: number) => runOn(tx.client, `update ${stock} set sold = sold + ${count}`);
+    const nestedEnded = Promise.withResolvers<void>();
+    const request = outbox.transaction(async (tx) => {
+      await sell(tx, 1);
+      const nested = outbox.transaction((inner) => sell(inner, 10).finally(nestedEnded.resolve));
+      await assert.rejects(nested, LOCK_DEADLOCK);
+      await sell(tx, 1);
+    });
+    await passingLockChecks(request);
+    await Promise.all([request, nestedEnded.promise]);
+    await outbox.transaction((tx) => sell(tx, 100));
+    assert.equal(await sold(), 102);
+  });
+
+  test("rejects in a handler that holds the lock", async (_outbox, _size, { storage, stock, sold }) => {
+    const sell = (tx: Tx) => runOn(tx.client, `update ${stock} set sold = sold + 1`);
+    const book = receiver(Placed, "book", async (_, ctx) => {
+      await sell(await ctx.transaction());
+      await receiving.transaction(sell);
+    });
+    await using receiving: Outbox = createOutbox({ storage, receivers: [book] });
+    await receiving.transaction((tx) => fire(tx, Placed({ id: 1 })));
+    const delivering = deliverPending(receiving);
+    await passingLockChecks(delivering);
+    assert.deepEqual(await delivering, { failed: 1 });
+    assert.match((await storage.findDeliveries({}))[0]!.lastError!, LOCK_DEADLOCK);
+    assert.equal(await sold(), 0);
+  });
+
+  test("rejects when its fire waits for the outer one's dedupe key", async (outbox) => {
+    const place = (tx: Tx) => fire(tx, Placed({ id: 1 }), { dedupeKey: "once" });
+    const request = outbox.transaction((tx) => place(tx).then(() => outbox.transaction(place)));
+    await passingLockChecks(request);
+    await assert.rejects(request, LOCK_DEADLOCK);
+    assert.deepEqual(await outbox.storage.findEvents({}), []);
+  });
+
+  test("waits for another's lock, although the outer one blocks a stranger", async (outbox, _size, setup) => {
+    const sell = (tx: Tx) => runOn(tx.client, `update ${setup.stock} set sold = sold + 1`);
+    const lock = await setup.lock();
+    const hasSold = Promise.withResolvers<void>();
+    const request = outbox.transaction(async (tx) => {
+      await sell(tx).finally(hasSold.resolve);
+      await outbox.transaction((inner) => runOn(inner.client, lock.statement));
+    });
+    const stranger = hasSold.promise.then(() => outbox.transaction(sell));
+    await hasSold.promise;
+    await passingLockChecks(request, 4);
+    await Promise.all([lock.release(), request, stranger]);
+    assert.equal(await setup.sold(), 2);
   });
 
   test("rejects when the pool deadlocks, and never runs the rejected work", async (outbox, size) => {

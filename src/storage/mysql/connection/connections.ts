@@ -1,5 +1,6 @@
 import { MigrationsMissing } from "../../../errors.ts";
 import { realSleep } from "../../../util/clock.ts";
+import { isDirectInstance } from "../../../util/realm.ts";
 import {
   DEADLINE_MS,
   IDLE_LIMIT_MS,
@@ -9,6 +10,7 @@ import {
   SLOW_STATEMENT_FACTOR,
   withDeadline,
 } from "../../connection/deadline.ts";
+import { fullPoolError } from "../../connection/full_pool.ts";
 import { nullable, text } from "../../sql/columns.ts";
 import type { Migration, StorageTransaction } from "../../contract/storage.ts";
 import { inDatabase } from "../own_database.ts";
@@ -24,6 +26,7 @@ import {
   innerPoolOf,
   isAutocommitting,
   isOutsideTransaction,
+  isPoolFull,
   sendStatement,
 } from "../drivers/mysql2.ts";
 import {
@@ -279,6 +282,9 @@ export class Connections {
       if (missing.length > 0) return new MigrationsMissing({ name: "MySQL", address: this.address }, missing);
     }
     this.onError(error);
+    if (isDirectInstance(error, NoAnswer) && this.#pools.isShared && isPoolFull(innerPoolOf(this.#pools.work))) {
+      return fullPoolError(this.#pools.work, what, this.address, error);
+    }
     return translateOutage(what, this.address, error);
   }
 

@@ -8,7 +8,15 @@
  * as a shared work pool for everything, and never replaces or closes it.
  */
 import { logger } from "../../../util/log.ts";
-import { DEADLINE_MS, PING_TIMEOUT_MS, SLOW_STATEMENT_FACTOR, withDeadline } from "../../connection/deadline.ts";
+import { isDirectInstance } from "../../../util/realm.ts";
+import { fullPoolError } from "../../connection/full_pool.ts";
+import {
+  DEADLINE_MS,
+  NoAnswer,
+  PING_TIMEOUT_MS,
+  SLOW_STATEMENT_FACTOR,
+  withDeadline,
+} from "../../connection/deadline.ts";
 import { retrySerializationFailure, retryStaleSession } from "./retry.ts";
 import { PendingTransactions, PoolReplaced } from "./pending_transactions.ts";
 import type {
@@ -32,6 +40,7 @@ import {
   type Source,
 } from "../drivers/detect.ts";
 import { closingIdleConnections } from "../drivers/idle_connections.ts";
+import { hasQueue, isPgPool } from "../drivers/pg.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
 import {
@@ -346,6 +355,9 @@ export class Connections<Tx> {
   /** Translates outages into public error classes. A rejected write also starts the move off a read-only server. */
   translateError(what: string, error: unknown): unknown {
     this.failover.onError(error);
+    if (isDirectInstance(error, NoAnswer) && isPgPool(this.#source) && hasQueue(this.#source)) {
+      return fullPoolError(this.#source, what, this.address, error);
+    }
     return translateFailure(what, this.address, error, failureOf(error));
   }
 

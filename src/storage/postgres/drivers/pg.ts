@@ -163,6 +163,11 @@ export function abortedPgConnections(): object[] {
   return [...checkouts.keys()].filter((connection) => statusOf(connection as PgConnection) === "E");
 }
 
+/** Whether requests are waiting for one of the pool's connections. */
+export function hasQueue(pool: PgPool<unknown>): boolean {
+  return ((pool as { waitingCount?: number }).waitingCount ?? 0) > 0 && isFull(pool);
+}
+
 function isFull(pool: PgPool<unknown>): boolean {
   const { idleCount = 0, waitingCount = 0 } = pool as { idleCount?: number; waitingCount?: number };
   return pool.totalCount - idleCount + waitingCount >= Number((pool.options as Options).max ?? 10);
