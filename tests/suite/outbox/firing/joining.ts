@@ -96,7 +96,7 @@ export const joiningCases: Cases = {
       await given.note(client, "undone");
       caught = await rejection(fire(joinTransaction(outbox, client), order()));
     }).then(() => true, () => false);
-    if (given.dialect !== "sqlite") assert.equal(isConfirmed, false);
+    assert.equal(isConfirmed, false);
     assert.equal(caught, veto);
     await given.nothing();
   },
