@@ -156,8 +156,8 @@ for (const { version, url } of postgresUrls()) {
         for (const [statement, by] of expected) {
           const { indexes, count } = await read(statement);
           assert.deepEqual(indexes, by, statement.text);
-          // A bitmap is read twice, and a cancel also reads its rows to find the locked ones.
-          assert.ok(count <= 1500, `read ${count} rows for 500: ${statement.text}`);
+          // A bitmap is read twice, and a cancel makes three passes: to lock, to find locked rows, and to write.
+          assert.ok(count <= 3000, `read ${count} rows for 500: ${statement.text}`);
         }
       });
     }

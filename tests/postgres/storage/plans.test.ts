@@ -26,9 +26,10 @@ function* nodesOf(node: Node): Generator<Node> {
 }
 
 /** The scan nodes. A bitmap scan's index is in its child node. */
+/** Leaves out `cancellations`, which is empty here. */
 function scansOf(nodes: readonly Node[]): Node[] {
   const others = ["ModifyTable", "LockRows", "Bitmap Heap Scan"];
-  return nodes.filter((node) =>
+  return nodes.filter((node) => node["Relation Name"] !== "cancellations").filter((node) =>
     node["Node Type"] === "Bitmap Index Scan" ||
     node["Relation Name"] !== undefined && !others.includes(node["Node Type"])
   );
@@ -92,6 +93,14 @@ for (const { version, url } of postgresUrls()) {
       const [plan] = rows[0]?.["QUERY PLAN"] as [{ Plan: Node }];
       return [...nodesOf(plan.Plan)];
     }
+
+    it("looks for requests to cancel once per claim, while there are none", async () => {
+      const nodes = await explained(place.sql, await claimIn(place, 1));
+      const loops = nodes.filter((node) => node["Relation Name"] === "cancellations").map((node) =>
+        node["Actual Loops"]
+      );
+      assert.deepEqual(loops.toSorted(), [0, 1]);
+    });
 
     it("stops measuring payloads at the byte limit", async () => {
       const nodes = await explained(place.sql, await claimIn(place, 1, { maxBytes: 10 }));

@@ -42,7 +42,10 @@ export function claimColumns(owed: string, delivery: string, event: string, now:
     receiverKey: text(`${delivery}.receiver_key`),
     target: text(`${delivery}.target`),
     dueAt: nullable(instant(`${delivery}.due_at`)),
-    cancelReason: nullable(text(cancelReasonOf(`${owed}.cancellations`, `${delivery}.id`))),
+    // There is usually no request at all. That is tested once, and saves a lookup for each row.
+    cancelReason: nullable(text(`case
+      when exists (select from ${owed}.cancellations) then ${cancelReasonOf(`${owed}.cancellations`, `${delivery}.id`)}
+    end`)),
     ...eventColumns(event),
     id: text(`${delivery}.event_id`),
     recordedAt: nullable(instant(`nullif(${event}.recorded_at, ${event}.occurred_at)`)),
