@@ -213,8 +213,8 @@ export class TopicUnavailable extends Error {
 }
 
 /**
- * Thrown by `outbox.joining` when an inner COMMIT or ROLLBACK ended a joined transaction before its owner did. Later
- * statements committed one by one, so part of the work may be stored: do not retry without checking.
+ * Thrown by `outbox.joining`, or by your own statement or commit, when an inner COMMIT or ROLLBACK ended a joined
+ * transaction before its owner did. Part of the work may be stored: do not retry without checking.
  */
 export class TransactionEndedEarly extends Error {
   /** The class, for code that cannot use `instanceof`. */

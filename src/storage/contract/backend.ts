@@ -61,7 +61,8 @@ export interface Backend<Client = unknown> extends Storage<Client> {
     reopenOrphans(deliveryIds: readonly string[], now?: Instant): Promise<number>;
     /**
      * Identifies the database that `within` is on, or else the storage's. It may change when the server restarts.
-     * Undefined if unknown, as on a replica, to which a proxy may send any read.
+     * Undefined if unknown, as on a replica, to which a proxy may send any read. Also undefined if `within` is known
+     * to be on the storage's, as when its connection is from the same pool.
      */
     databaseId(within?: StorageTransaction): Promise<string | undefined>;
     /** Finds a table, or a name in the outbox's rows, that is not among these. Works before migrating. May be slow. */

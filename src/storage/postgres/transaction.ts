@@ -6,6 +6,7 @@ import { refuseForeignHelpers } from "./drivers/postgresjs/foreign_helpers.ts";
 import { isPostgresJsTransaction } from "./drivers/postgresjs/adapter.ts";
 import type { EndWatch } from "./connection/transaction_watch.ts";
 import { StatementTracker } from "./connection/statement_tracker.ts";
+import { failAtCommit } from "./statements/fragments/session.ts";
 import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
@@ -151,7 +152,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     const run = runOn(this.#joined, false);
     try {
       const mark = this.mark(false);
-      if (this.#joined.throughOrm && mark !== null) await run(this.#statements.failAtCommit(mark), []);
+      if (this.#joined.throughOrm && mark !== null) await run(failAtCommit(mark), []);
       else await query(run, this.#statements.markRollbackOnly, { mark });
     } catch {
       // The transaction is now aborted, or has ended.

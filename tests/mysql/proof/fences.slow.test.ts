@@ -29,12 +29,13 @@ describe("fences on MySQL", () => {
   async function assertWritesNothing(given: Given, write: (tx: StorageTransaction) => Promise<unknown>): Promise<void> {
     const stored = () => Promise.all([given.rows(), given.count("events"), given.count("dedupe_keys")]);
     const before = await stored();
-    await given.database.begin(async (client) => {
+    const work = given.database.begin(async (client) => {
       const tx = given.storage.join(client);
       await given.storage.findEvents({}, tx);
       await rollBackUnseen(client);
       await assert.rejects(write(tx), /the joined transaction is not open/);
     });
+    await assert.rejects(work, /Cannot commit: the transaction was refused or ended early/);
     assert.deepEqual(await stored(), before);
   }
 

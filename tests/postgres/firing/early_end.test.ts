@@ -138,6 +138,21 @@ const drivers = {
 };
 
 for (const [version, postgres] of Object.entries(drivers)) {
+  it(`${version}: a transaction of joinTransaction rejects if it goes on after an inner ROLLBACK`, async () => {
+    await using place = await freshSchema(url);
+    const sql = postgres(url, { max: 2, onnotice: () => {} });
+    await using _ = { [Symbol.asyncDispose]: () => sql.end({ timeout: 1 }) };
+    const storage = postgresStorage(sql, { schema: place.schema });
+    await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
+    await storage.migrate();
+    const work = sql.begin(async (trx) => {
+      await fire(joinTransaction(outbox, trx), Happened(null));
+      await trx`rollback`;
+      await trx`select 1`;
+    });
+    await assert.rejects(work, TransactionEndedEarly);
+  });
+
   it(`${version}: an inner end is refused in a savepoint and detected in a tagged template`, async () => {
     await using place = await freshSchema(url);
     const sql = postgres(url, { max: 2, onnotice: () => {} });

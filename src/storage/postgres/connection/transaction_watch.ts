@@ -5,8 +5,8 @@
  *
  * Postgres only warns about a nested BEGIN or a second COMMIT, and the stored rows look the same as after a deliberate
  * rollback, so the evidence has to come from the driver. With `pg` it is the server's replies (`PgWatch`). With
- * postgres.js, Bun.sql and PGlite it is the SQL sent through the transaction's handle (`SqlTextWatch`). Nothing here
- * sends a statement.
+ * postgres.js, Bun.sql and PGlite it is the SQL sent through the transaction's handle (`SqlTextWatch`). Both then fail
+ * a statement of the owner's. Nothing here sends one.
  */
 import type { EventEmitter } from "node:events";
 import { TransactionEndedEarly } from "../../../errors.ts";
@@ -231,11 +231,16 @@ class SqlTextWatch implements EndWatch {
     return this.#ends > 0;
   }
 
-  ran(text: string): void {
+  /** Counts a text's ends. Returns an error if it must fail, so that a change in parts does not pass for a success. */
+  run(text: string): TransactionEndedEarly | undefined {
+    const hadEnded = this.endedEarly;
     const last = boundariesIn(text).at(-1);
     if (last?.begins && this.#isBetweenTransactions) this.#ends--;
     this.#isBetweenTransactions = last?.begins === false;
     if (this.#isBetweenTransactions) this.#ends++;
+    // If the driver's own end looks like any other, only a second one shows that the first was early.
+    const reliesOnTransaction = this.#expectedEnds === 0 ? hadEnded : last?.command === "commit";
+    return this.endedEarly && reliesOnTransaction ? new TransactionEndedEarly() : undefined;
   }
 
   /** The command by which a text would nest a transaction, or leave the connection without one. */
@@ -292,8 +297,8 @@ function watchPglite(handle: PgliteHandle): EndWatch | undefined {
   for (const name of ["query", "exec", "sql"] as const) {
     const send = handle[name];
     handle[name] = (text, ...rest) => {
-      watch.ran([text].flat().join("?"));
-      return send.call(handle, text, ...rest);
+      const error = watch.run([text].flat().join("?"));
+      return error ? Promise.reject(error) : send.call(handle, text, ...rest);
     };
   }
   return watch;
@@ -330,7 +335,7 @@ const handlerKeys = new WeakMap<object, PropertyKey | undefined>();
 
 /**
  * A tagged template calls the handle itself, which cannot be wrapped in place. So this observes a method that every
- * query passes through; it changes no query, and reads only those of joined transactions.
+ * query passes through; it touches only the queries of joined transactions.
  */
 function observeTemplates(handle: object, sample: Query, watch: SqlTextWatch): void {
   const prototype = Object.getPrototypeOf(sample);
@@ -367,8 +372,10 @@ function instrument(prototype: Query, sample: Query): PropertyKey | undefined {
   prototype[method] = function (this: Query, ...args: unknown[]): unknown {
     // postgres.js calls `handle` each time a query is awaited.
     const watch = method === "handle" && this.executed ? undefined : sqlTextWatches.get(this[handler] as object);
-    watch?.ran(textOf(this));
-    return original.apply(this, args);
+    const error = watch?.run(textOf(this));
+    if (error === undefined) return original.apply(this, args);
+    if (method === "handle") this.executed = true;
+    return (this.reject as (error: unknown) => unknown)(error);
   };
   return handler;
 }

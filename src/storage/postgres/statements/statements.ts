@@ -122,24 +122,5 @@ export function statementsOf(name: string) {
           case when ${isInMarkedTransaction(mark)} then 'this transaction was refused and cannot commit' end
         )::int`,
     }),
-
-    /**
-     * Like `markRollbackOnly`, but fails at the COMMIT, when the server runs the query of a held cursor. Rolling back to
-     * a savepoint drops the cursor. Outside the marked transaction none is declared, since it would outlive its commit.
-     */
-    failAtCommit(mark: string) {
-      const block = `
-        begin
-          if ${isInMarkedTransaction(`${literal(mark)}::text`)} then
-            execute format(
-              'declare %I no scroll cursor with hold for select message::int from unnest(array[%L]) message',
-              'owed ' || gen_random_uuid(),
-              'this transaction was refused and cannot commit'
-            );
-          end if;
-        end`;
-      // Not dollar-quoted, because Sequelize rewrites dollar signs.
-      return prepared("fail_at_commit", `do ${literal(block)}`);
-    },
   } satisfies Record<string, unknown> & PostgresQueries;
 }

@@ -23,6 +23,25 @@ export function isInMarkedTransaction(mark: string): string {
 }
 
 /**
+ * Makes the marked transaction fail at its COMMIT, when the server runs the query of a held cursor. Rolling back to a
+ * savepoint drops the cursor. Outside that transaction none is declared, since it would outlive its commit.
+ */
+export function failAtCommit(mark: string): Statement {
+  const block = `
+    begin
+      if ${isInMarkedTransaction(`${literal(mark)}::text`)} then
+        execute format(
+          'declare %I no scroll cursor with hold for select message::int from unnest(array[%L]) message',
+          'owed ' || gen_random_uuid(),
+          'this transaction was refused and cannot commit'
+        );
+      end if;
+    end`;
+  // Not dollar-quoted, because Sequelize rewrites dollar signs.
+  return { name: "owed_fail_at_commit", text: `do ${literal(block)}` };
+}
+
+/**
  * Switches to the transaction's initial role. The handler may have set a role, for row-level security, that cannot
  * access our tables. Has no parameters, which saves a round trip when unprepared.
  */
