@@ -15,7 +15,13 @@ const UNCOMMITTED = "notices a cancellation that has not committed";
 export const cancellationMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sql/cancellation.ts", OUTBOX, [
     ["a cancellation lets the start window pass", "realTimers.now() + START_WINDOW_MS", "0", "is claimed ahead"],
-    ["a check of claims compares their fences", " || row.claimedAt !== claimedAt", " || true", REPORTED, SQLITE],
+    [
+      "a check of claims compares their fences",
+      "row?.claimedBy !== claimedBy || row.claimedAt !== claimedAt",
+      "!row",
+      REPORTED,
+      SQLITE,
+    ],
     [
       "a cancellation leaves out the rows that its transaction acknowledges",
       "!ownIds.has(id)",
