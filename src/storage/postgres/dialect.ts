@@ -194,6 +194,7 @@ export function postgresDialect(owed: string): Dialect {
     owedOfKey: (receiverKey, key) =>
       sql`${deliveries} delivery
         where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
+    // With a plain bound on the id, the planner could scan the primary key up to it.
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
         cross join lateral (
@@ -203,8 +204,8 @@ export function postgresDialect(owed: string): Dialect {
             and of_key.completed_at is null
             and of_key.target_digest is not null
             and of_key.target_digest = decode(${digest}, 'hex')
-            and of_key.order_key = listed.key
-            and of_key.id <= ${lastId}::bigint
+            and of_key.order_key >= listed.key
+            and (of_key.order_key, of_key.id) <= (listed.key, ${lastId}::bigint)
           offset 0
         ) delivery
         where true`,
