@@ -228,7 +228,7 @@ const FALLBACKS: Members<Backend> = {
     hasEventsOrMessages: answer(false),
   },
   missedEvents: { coverage: answer([]), find: answer([]), otherRecipients: answer([]) },
-  routing: { unrouted: answer(new Map()) },
+  routing: { hasUnrouted: answer(false), unrouted: answer(new Map()), matching: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   standby: {
     inspect: answer(NO_STANDBY),

@@ -76,6 +76,8 @@ export interface UnroutedSearch {
 
 /** The reads of events that wait to be routed. */
 export interface StorageRouting {
+  /** Whether any event waits to be routed. Reading the pauses usually tells that without this statement. */
+  hasUnrouted(): Promise<boolean>;
   /** Returns the oldest `limit` claimable deliveries of each event name, in any order, except those of some keys. */
   claimable(search: UnroutedSearch, limit: number, exceptKeys: readonly string[]): Promise<UnroutedDelivery[]>;
   /** Returns the owed deliveries of these keys, up to and including the id `lastId`, in any order. */
