@@ -43,7 +43,7 @@ const PAGE = "docs/operations/staging.md";
 const Placed = event<string>("orders.placed");
 /** What a copy sends without an operator's help. */
 const AUTOMATIC = ["broker", "claimed", "parked message", "retrying", "scheduled", "task", "webhook"];
-const RECEIVERS = ["broker", "claimed", "dead", "orphaned", "paused", "retrying", "scheduled", "task", "webhook"];
+const RECEIVERS = ["broker", "claimed", "dead", "paused", "retrying", "scheduled", "task", "webhook"];
 
 /** Runs the page's shell block that contains `text`. Returns the schema or prefix that it sets. */
 export async function runSteps(text: string, env: Record<string, string>): Promise<string> {
@@ -88,7 +88,7 @@ export class Shop {
         receiver(Placed, "retrying", send("retrying", new RetryAfter({ hours: 1 }))),
         receiver(Placed, "dead", send("dead", new PermanentFailure("refused"))),
         receiver(Placed, "task", send("task"), { site: "task", lease: { hours: 1 } }),
-        ...["claimed", "paused", "orphaned"].map((name) => receiver(Placed, name, send(name))),
+        ...["claimed", "paused"].map((name) => receiver(Placed, name, send(name))),
         publish(broker("broker"), Placed, { receiverKey: "broker" }),
         publish(broker("webhook"), Placed, { receiverKey: "webhook", targets: () => ["acme"] }),
         // A relay on this lane writes heartbeats, and leaves the deliveries to the test.
@@ -106,9 +106,7 @@ export class Shop {
   }
 
   /** Returns the event's id, and a relay that has written a heartbeat. */
-  async leaveUnfinished(
-    updateDeliveries: (clauses: string) => Promise<unknown>,
-  ): Promise<AsyncDisposable & { eventId: string }> {
+  async leaveUnfinished(): Promise<AsyncDisposable & { eventId: string }> {
     const { outbox } = this;
     await outbox.storage.migrate();
     await pause(outbox, { receiver: "paused" });
@@ -118,7 +116,6 @@ export class Shop {
       receivers: [{ key: "claimed", leaseMs: 3_600_000 }],
       only: { eventIds: [eventId] },
     });
-    await updateDeliveries("set status = 'orphaned', completed_at = owed_since where receiver_key = 'orphaned'");
     this.#isFailing = true;
     await deliverPending(outbox, { limit: 100 });
     for (const topic of ["parked", "dead"]) await this.#consume(topic);
@@ -127,7 +124,6 @@ export class Shop {
       broker: "failed",
       claimed: "claimed",
       dead: "dead",
-      orphaned: "orphaned",
       paused: "pending",
       retrying: "failed",
       scheduled: "scheduled",

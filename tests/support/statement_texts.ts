@@ -8,6 +8,7 @@ import { ERASURE_STEPS, EXPIRY_STEPS } from "../../src/operations/remove/cleanup
  */
 const VARIANTS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
   appendOne: { "": { given: 0, hasNow: false, hasMark: true, deliveryCount: 1, isOrdered: false } },
+  announce: { "": { findsOrphans: true } },
   findEvents: { "": { name: "", ids: [] } },
   claimOfOne: { "": { depth: 1 } },
   claim: {

@@ -13,7 +13,7 @@ it("a staging copy on MySQL resends production's work, unless it has its own pre
   await using copy = await freshMysqlDatabase(server.url);
   const binaries = join(installCondaPackage("mysql-client", server.version), "bin");
   await using production = new Shop(mysqlStorage(original.pool));
-  await using work = await production.leaveUnfinished((clauses) => original.query(`update owed_deliveries ${clauses}`));
+  await using work = await production.leaveUnfinished();
   const login = ["--no-defaults", "--host=127.0.0.1", `--port=${server.port}`, "--user=root"];
   const flags = ["--single-transaction", "--hex-blob", "--set-gtid-purged=OFF"];
   const dump = execFileSync(join(binaries, "mysqldump"), [...login, ...flags, original.name]);

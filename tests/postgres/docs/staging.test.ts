@@ -35,7 +35,7 @@ async function startProduction() {
   const open = (url: string, schema = "owed") =>
     cleanup.use(new Shop(postgresStorage(url, { schema }), [sqlIntake(), welcome]));
   const { eventId } = cleanup.use(
-    await open(url).leaveUnfinished((clauses) => query(url, `update owed.deliveries ${clauses}`)),
+    await open(url).leaveUnfinished(),
   );
   await query(url, SIGN_UP_BY_TRIGGER);
   return { url, copyUrl, eventId, welcomed, open, [Symbol.asyncDispose]: () => cleanup.disposeAsync() };

@@ -1,5 +1,5 @@
 import { it } from "node:test";
-import { createClient, type Transaction } from "@libsql/client";
+import { createClient } from "@libsql/client";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { runSteps, Shop } from "../../suite/staging_copy.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -11,9 +11,7 @@ it("a staging copy on SQLite resends production's work, unless it has its own pr
   const connect = (url: string) => cleanup.adopt(createClient({ url }), (client) => client.close());
   await using production = new Shop(libsqlStorage(connect(original.url)));
   const admin = connect(original.url);
-  await using work = await production.leaveUnfinished((clauses) =>
-    production.outbox.transaction((tx) => (tx.client as Transaction).execute(`update owed_deliveries ${clauses}`))
-  );
+  await using work = await production.leaveUnfinished();
   await admin.execute("vacuum into ?", [copy.path]);
 
   const prefix = await runSteps("OWED_PREFIX", { DATABASE_URL: copy.url });

@@ -44,7 +44,6 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   "a single autocommitted operator statement": ["unblock"],
   "an operator statement that is alone in its transaction": ["dismiss"],
   "autocommitted, for rows created before their receiver became ordered": ["assignOrderKeys"],
-  "a single autocommitted statement, for a receiver that has returned": ["reopenOrphans"],
   "terminates stalled sessions and writes nothing": ["endStalled", "endStalledMessages"],
   "the insert of reopen, under the same lock": ["addMissing"],
   "runs only after an outage": ["releaseUnknown", "classify", "cancelBackend", "terminateBackend"],

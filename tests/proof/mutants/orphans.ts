@@ -9,7 +9,7 @@ export const orphanMutants: readonly Mutant[] = [
     ["Postgres: only orphans are reopened", "and orphan.status = 'orphaned'", "", STATES],
     [
       "Postgres: reopening orphans locks their events",
-      "order by event.id for no key update",
+      "order by event.id\n          for no key update",
       "",
       "orphan is being reopened",
       "tests/postgres/storage/event_locks.test.ts",
@@ -31,7 +31,7 @@ export const orphanMutants: readonly Mutant[] = [
       "a claim waits for its key's orphans",
       "orderedKeys.length > 0",
       "orderedKeys.length < 0",
-      "orphans before its later deliveries",
+      "orphans",
     ],
   ]),
 ];

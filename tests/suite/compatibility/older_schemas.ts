@@ -69,7 +69,7 @@ export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
       await using outbox = app.outbox(openStorage(backend, database.url));
       await outbox.storage.migrate();
       await execute(backend, database.url, `delete from ${table}; delete from ${table}_additive`);
-      assert.deepEqual(await deliverPending(outbox), { succeeded: 6 });
+      assert.deepEqual(await deliverPending(outbox), { succeeded: 8 });
       assert.equal(await receiveMessage(app.billing(outbox), app.message("new")), "processed");
     });
   });

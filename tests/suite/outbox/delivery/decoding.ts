@@ -282,7 +282,8 @@ export const decodingCases: Cases = {
     await given.fire(given.outbox([receiver(V2, "stock", () => {}), audit]), V2({ orderId: 1 }));
     assert.deepEqual(await drainOutbox(given.outbox([onOrder("stock")])), { dead: 1, orphaned: 1 });
     await given.fire(given.outbox([audit], { events: [V2] }), V2({ orderId: 2 }));
-    assert.deepEqual(await drainOutbox(given.outbox([audit])), { dead: 1 });
+    // The orphan is reopened too.
+    assert.deepEqual(await drainOutbox(given.outbox([audit])), { dead: 2 });
   },
 
   "postpones an undeclared event without recording an attempt": async (given) => {
