@@ -26,7 +26,10 @@ export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
       let calls = 0;
       const work = () => void calls++;
       await using outbox = app.outbox(storage, work);
-      const rows = await storage.findDeliveries({});
+      // Orphans may be reopened, which runs nothing.
+      const readRows = async () =>
+        (await storage.findDeliveries({})).filter(({ receiverKey }) => receiverKey !== "orphaned");
+      const rows = await readRows();
       const { id, claimedBy, claimedAt } = rows.find(({ receiverKey }) => receiverKey === "claimed")!;
       const handlers = { "order.placed": handle(app.OrderPlaced, work) };
       const entryPoints: Record<string, () => Promise<unknown>> = {
@@ -49,7 +52,7 @@ export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
           name,
         );
       }
-      assert.deepEqual(await storage.findDeliveries({}), rows);
+      assert.deepEqual(await readRows(), rows);
 
       await using eager = createOutbox({
         storage: openStorage(backend, database.url),
