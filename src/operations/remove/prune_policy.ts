@@ -13,6 +13,7 @@ import {
 } from "../../storage/contract/applications.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
 import { owedCommand } from "../../util/command_line.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import {
   arePartsOfOne,
   eventsInUse,
@@ -217,6 +218,8 @@ function blockingReceivers(
   const keys = new Set([...registry.durableKeys, ...declared.keys(), ...announcements.map((one) => one.receiverKey)]);
   return [...keys].filter((key) => {
     if (registry.durableKeys.includes(key)) return registry.receivers.get(key)!.policy.onDead === "block";
+    // An event that died unrouted blocks its key on behalf of its receivers.
+    if (key === ROUTER_KEY) return [...declared.values()].flat().some(({ onDead }) => onDead === "block");
     return declared.get(key)?.some(({ onDead }) => onDead === "block") ?? true;
   });
 }

@@ -185,6 +185,17 @@ export const plainProducerCases: Cases = {
     assert.deepEqual(heard, [1, 2]);
   },
 
+  "a retention that the application has set deletes an event that died unrouted": async (given) => {
+    const targets = () => Promise.reject(new PermanentFailure("no luck"));
+    const worker = given.outbox([receiver(Changed, "hooks", () => {}, { targets })]);
+    await given.fire(producerOf(given), Changed({ account: "a", step: 1 }));
+    assert.deepEqual(await deliverPending(worker), { dead: 1 });
+    await given.quiet();
+    const now = later({ hours: 24 * 91 });
+    assert.equal((await pruneEvents(worker, { now })).events, 0);
+    assert.equal((await pruneEvents(worker, { now, olderThan: { days: 90 } })).events, 1);
+  },
+
   "inline receivers commit with the routing, and on-commit ones follow it": async (given) => {
     const heard: string[] = [];
     let attempts = 0;
