@@ -7,6 +7,7 @@ import {
 } from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { ROUTER_KEY } from "../../storage/contract/routing.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 
@@ -36,10 +37,14 @@ export function describeOwner(app: string): string {
 }
 
 /** Reads what `ownersOfForeignReceivers` needs, and calls it. */
-export async function readForeignReceivers(core: Core, route: "relay" | "background"): Promise<Map<string, string>> {
+export async function readForeignReceivers(
+  core: Core,
+  route: "relay" | "background",
+  within?: StorageTransaction,
+): Promise<Map<string, string>> {
   const { applications } = core.storage;
-  const announcements = await applications.lastAnnouncements(route);
-  const declarations = core.identity.app === DEFAULT_APP ? await applications.declarations(route) : [];
+  const announcements = await applications.lastAnnouncements(route, within);
+  const declarations = core.identity.app === DEFAULT_APP ? await applications.declarations(route, within) : [];
   return ownersOfForeignReceivers(core, announcements, declarations);
 }
 

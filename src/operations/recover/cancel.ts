@@ -25,6 +25,7 @@ import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { type PlannedRequest, requestsFor, storeRequests } from "./cancel_unrouted.ts";
+import { receiversToSpare } from "./own_deliveries.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -89,7 +90,8 @@ const PAGE_IDS = 100_000;
  *
  * A running attempt may finish. If it succeeds, so does its delivery; any other outcome ends it as cancelled. If a
  * worker has claimed a matching delivery, the call takes about 250 ms longer. A receiver never cancels the deliveries
- * that it is running.
+ * that it is running. Other applications' deliveries on the same tables are skipped, unless `receivers`, `eventIds` or
+ * `deliveryIds` names them.
  *
  * It also reaches an event that waits to be routed, or accepted from SQL, and counts it once for each named receiver.
  *
@@ -207,6 +209,11 @@ async function cancelExisting(
   const { key, reason, limit = Infinity, dryRun, signal, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
   const { operations } = core.storage;
+  const find = (page: CancelFilter): Promise<string[]> =>
+    key === undefined
+      ? operations.cancellable(page, core.clock.now(), within)
+      : operations.cancellableOfKey(key, page, core.clock.now(), within);
+  let spared: string[] | undefined;
   for (const part of partsOf(filter)) {
     let after: string | undefined;
     for (let more = true; more && done < limit;) {
@@ -214,12 +221,13 @@ async function cancelExisting(
       // A confirmed run may have to pass over any number of rows that were not previewed.
       const atMost = confirmed ? PAGE_IDS : Math.min(PAGE_IDS, limit - done);
       const next = { ...part, owedAt: confirmed?.takenAt, after, limit: atMost };
-      const page = key === undefined
-        ? await operations.cancellable(next, core.clock.now(), within)
-        : await operations.cancellableOfKey(key, next, core.clock.now(), within);
+      const page = await find(next);
+      if (page.length === 0) break;
+      spared ??= await receiversToSpare(core, options, within);
+      const leftOut = new Set([...ownIds, ...spared.length > 0 ? await find({ ...next, receiverKeys: spared }) : []]);
       more = page.length === atMost;
       after = page.at(-1);
-      const ids = page.filter((id) => !ownIds.includes(id) && (confirmed?.includes(id) ?? true)).slice(0, limit - done);
+      const ids = page.filter((id) => !leftOut.has(id) && (confirmed?.includes(id) ?? true)).slice(0, limit - done);
       if (record) ids.forEach(record);
       const before = done;
       for (const batch of dryRun ? [] : batchesOf(ids)) {

@@ -1,6 +1,7 @@
 /** Keeps a recovery operation that names no receiver away from other applications' deliveries on the same tables. */
 import { type Core, DEFAULT_APP } from "../../core.ts";
 import { describeOwner, readForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { overlaps, profilesIn, type StoredProfile } from "../shared/declarations.ts";
@@ -11,6 +12,7 @@ const log = logger(["operations"]);
 export interface NamingFilters {
   readonly receivers?: readonly string[];
   readonly deliveryIds?: readonly string[];
+  readonly eventIds?: readonly string[];
 }
 
 /** Leaves other applications' deliveries out of the pages, unless the filters name them. */
@@ -40,6 +42,17 @@ export async function* withoutForeignDeliveries<Row extends { readonly receiverK
   }
 }
 
+/** The receivers of other applications that an operation with these filters must leave alone. */
+export async function receiversToSpare(
+  core: Core,
+  filters: NamingFilters,
+  within: StorageTransaction | undefined,
+): Promise<string[]> {
+  if (namesDeliveries(filters) || !standsForApplication(core)) return [];
+  const owners = await readForeignReceivers(core, "background", within);
+  return [...owners.keys()].filter((key) => !core.registry.receivers.has(key));
+}
+
 /** @throws {TypeError} if neither the outbox nor the filters say which of several applications is meant */
 export async function requireOneApplication(core: Core, operation: string, filters: NamingFilters): Promise<void> {
   if (namesDeliveries(filters) || standsForApplication(core)) return;
@@ -52,8 +65,8 @@ export async function requireOneApplication(core: Core, operation: string, filte
   );
 }
 
-function namesDeliveries({ receivers, deliveryIds }: NamingFilters): boolean {
-  return receivers !== undefined || deliveryIds !== undefined;
+function namesDeliveries({ receivers, deliveryIds, eventIds }: NamingFilters): boolean {
+  return (receivers ?? deliveryIds ?? eventIds) !== undefined;
 }
 
 /** False for the outbox of a command without a module. */

@@ -63,7 +63,7 @@ export interface StorageApplications {
   /** Stores an application's declarations, in place of those with the same kind and name. */
   declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
   /** Returns every application's declarations; none if the table is missing or this role may not read it. */
-  declarations(route?: "relay" | "background"): Promise<DeclarationRecord[]>;
+  declarations(route?: "relay" | "background", within?: StorageTransaction): Promise<DeclarationRecord[]>;
   /**
    * Returns one entry for each receiver of each application.
    *

@@ -1,4 +1,5 @@
 import type { DeclarationRecord, StorageApplications } from "../contract/applications.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import { rejectionScope } from "../connection/errors.ts";
 import { instant, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
@@ -8,13 +9,13 @@ import { sql } from "./template.ts";
 /** Implements `StorageApplications`. */
 export function applicationsOn(runner: Runner): StorageApplications {
   const db = runner.dialect;
-  const readDeclarations = (route?: ReadRoute): Promise<DeclarationRecord[]> =>
-    new Reader(runner, "read the declarations", route).rows({
+  const readDeclarations = (route?: ReadRoute, within?: StorageTransaction): Promise<DeclarationRecord[]> =>
+    new Reader(runner, "read the declarations", within ? "work" : route, within).rows({
       sql: (columns) =>
         sql`
-              select ${columns}
-              from ${db.table("declarations")} declaration
-              order by declaration.app, declaration.kind, declaration.name`,
+          select ${columns}
+          from ${db.table("declarations")} declaration
+          order by declaration.app, declaration.kind, declaration.name`,
       columns: {
         app: text("declaration.app"),
         kind: text("declaration.kind"),
@@ -29,9 +30,9 @@ export function applicationsOn(runner: Runner): StorageApplications {
       await runner.on("record the declarations").run("declare", { app, declarations, now });
     },
 
-    async declarations(route) {
+    async declarations(route, within) {
       try {
-        return await readDeclarations(route);
+        return await readDeclarations(route, within);
       } catch (error) {
         // Schemas and roles that were made for an earlier release must keep working.
         if (rejectionScope(error) === "statement") return [];

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import {
   anyEvent,
+  cancelDeliveries,
   checkOutbox,
   type CreateOutboxOptions,
   deliverPending,
@@ -461,6 +462,17 @@ export const sharedTableCases: Cases = {
       assert.deepEqual(await dismissDeliveries(shop, { ...dismissAll, receivers: ["ledger"] }), { dismissed: 1 });
     },
   ])),
+
+  "a cancellation by key leaves another application's deliveries of that key": async (given) => {
+    const [Invoiced, Ordered] = ["invoice.sent", "order.sent"].map((name) => event<null>(name, { key: () => "42" }));
+    await fired(given, given.outbox([on(Invoiced!, "ledger")]), Invoiced!(null));
+    const shop = given.outbox([on(Ordered!, "receipt")]);
+    await fired(given, shop, Ordered!(null), Ordered!(null));
+    const options = { key: "42", reason: "order withdrawn", limit: 1 };
+    assert.deepEqual(await cancelDeliveries(shop, options), { cancelled: 1 });
+    assert.deepEqual(await shop.transaction((tx) => cancelDeliveries(tx, options)), { cancelled: 1 });
+    assert.deepEqual(await given.outcomes(), ["ledger pending 0", "receipt cancelled 0", "receipt cancelled 0"]);
+  },
 
   "a receiver that one application has dropped stays with another that lists it": async (given) => {
     const shop = clocked(given, [on(Placed, "receipt")], app("shop"));

@@ -38,7 +38,7 @@ function isInMemory({ storage }: Given): boolean {
   return storage.capabilities.singleWriter && storage.capabilities.maxConcurrency === 1;
 }
 
-function announce(given: Given, app: string, release: string, receivers: string[], at = new Date()): Promise<void> {
+function announce(given: Given, app: string, release: string, receivers: string[], at = new Date()): Promise<unknown> {
   return given.storage.announce({ app, release, receivers, now: BigInt(at.getTime()) * 1000n });
 }
 
