@@ -24,6 +24,7 @@ export const claimCases: Cases = {
       dueAt,
       owedSince: given.later(-5000),
       claimedNow: given.now,
+      cancelReason: null,
     });
     const row = await given.row();
     assert.deepEqual(fence, { id: row.id, claimedBy: "worker-a", claimedAt: row.claimedAt });
