@@ -12,7 +12,7 @@ import {
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
@@ -82,7 +82,14 @@ const reopeningCases: Cases = Object.fromEntries(
       await given.fire(before, Moved({ step: 1 }), Moved({ step: 2 }));
       await orphanAll(given, before, 2);
       await given.fire(before, Moved({ step: 3 }));
-      await deliver(given, given.outbox([track]));
+      const storage = given.changed({
+        // Slow enough for a claim to come first, unless it waits.
+        async announce(announcement) {
+          for (let turns = 0; turns < 200 && steps.length === 0; turns++) await turn();
+          return await given.storage.announce(announcement);
+        },
+      });
+      await deliver(given, given.outbox([track], { storage }));
       assert.deepEqual(steps, [1, 2, 3]);
     }],
   ]),
