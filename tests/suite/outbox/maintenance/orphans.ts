@@ -12,7 +12,7 @@ import {
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
-import { turn, waitFor } from "../../../support/wait_for.ts";
+import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
@@ -85,7 +85,7 @@ const reopeningCases: Cases = Object.fromEntries(
       const storage = given.changed({
         // Slow enough for a claim to come first, unless it waits.
         async announce(announcement) {
-          for (let turns = 0; turns < 200 && steps.length === 0; turns++) await turn();
+          await new Promise((resolve) => setTimeout(resolve, 50));
           return await given.storage.announce(announcement);
         },
       });
