@@ -25,8 +25,9 @@ for (const { version, url } of postgresUrls()) {
       });
       // A test that fails leaves its transaction open.
       afterEach(() => client.query("rollback"));
-      const assertCommitsOnlyAccepted = async () => {
-        await client.query("commit");
+      const assertCommitsOnlyAccepted = async ({ wasRolledBack = false } = {}) => {
+        const committing = client.query("commit");
+        await (wasRolledBack ? assert.rejects(committing, { name: "TransactionEndedEarly" }) : committing);
         assert.deepEqual((await given.storage.findEvents({})).map(({ id }) => id).sort(), accepted.sort());
       };
       const append = async (into = tx) => {
@@ -49,7 +50,7 @@ for (const { version, url } of postgresUrls()) {
         it(`rejects a fire after "${end}"`, async () => {
           await Promise.all([client.query(end), assertRejected()]);
           await assertRejected();
-          await assertCommitsOnlyAccepted();
+          await assertCommitsOnlyAccepted({ wasRolledBack: end === "rollback" });
         });
       }
 
@@ -66,7 +67,7 @@ for (const { version, url } of postgresUrls()) {
         await client.query("rollback");
         const orm = new QueryHandle({}, async (text, values) => (await client.query(text, values)).rows, false);
         await assertRejected(given.storage.join(orm));
-        await assertCommitsOnlyAccepted();
+        await assertCommitsOnlyAccepted({ wasRolledBack: true });
       });
     });
   }
