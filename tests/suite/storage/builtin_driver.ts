@@ -14,6 +14,7 @@ import {
 } from "@owed/outbox";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { sqliteStorage } from "@owed/outbox/sqlite";
+import { nativeTimers } from "../../../src/util/shared_timer.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { turn } from "../../support/wait_for.ts";
 import type { BuiltinDriver } from "./open_builtin_sqlite.ts";
@@ -123,6 +124,37 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
       });
     }
   }
+
+  it("frees a connection that is not rolled back after a veto, but leaves its next transaction alone", async () => {
+    await using app = await open(driver);
+    const veto = async (): Promise<() => void> => {
+      let expire!: () => void;
+      const { setTimeout } = nativeTimers;
+      const capturing = (run: () => void, ms: number) => {
+        if (ms === 10_000) expire = run;
+        return setTimeout(run, ms);
+      };
+      Object.assign(nativeTimers, { setTimeout: capturing });
+      try {
+        app.db.exec("begin immediate");
+        await assert.rejects(fire(joinTransaction(app.outbox, app.db), Vetoed(null)), /veto/);
+      } finally {
+        Object.assign(nativeTimers, { setTimeout });
+      }
+      return expire;
+    };
+    const expire = await veto();
+    assert.throws(() => insert(app.db, "refused"), /a fire failed and undid this transaction/);
+    expire();
+    insert(app.db, "freed");
+
+    const expireLate = await veto();
+    app.db.exec("rollback; begin immediate");
+    insert(app.db, "next");
+    expireLate();
+    app.db.exec("commit");
+    assert.deepEqual(notes(app.db), ["freed", "next"]);
+  });
 
   it("joins the application's open transaction ahead of a writer that waits for its lock", async () => {
     await using app = await open(driver);

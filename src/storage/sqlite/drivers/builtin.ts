@@ -14,7 +14,7 @@ import {
   type Statement,
 } from "./client.ts";
 import { checkForeignKeys } from "./foreign_keys.ts";
-import { beginRefusedTransaction } from "./refused_transaction.ts";
+import { RefusedTransactions } from "./refused_transaction.ts";
 
 type Connection = BuiltinConnection<SqliteDatabase>;
 
@@ -38,9 +38,11 @@ const FIRE_SYNC_ADVICE = "In a synchronous transaction, which cannot await, call
 /** An application's transaction that a fire writes in. If the fire ends it, the application can only roll back. */
 class JoinedTransaction<Db extends SqliteDatabase> extends BuiltinTransaction<Db> {
   readonly #connection: Connection;
+  readonly #refused: RefusedTransactions;
 
-  constructor(connection: BuiltinConnection<Db>) {
+  constructor(connection: BuiltinConnection<Db>, refused: RefusedTransactions) {
     super(connection);
+    this.#refused = refused;
     this.#connection = connection;
   }
 
@@ -69,7 +71,7 @@ class JoinedTransaction<Db extends SqliteDatabase> extends BuiltinTransaction<Db
     // The guard of the storage's own transaction refuses ROLLBACK, and every statement after the end.
     const owner = BuiltinTransaction.ownerOf(this.handle);
     if (owner) void owner.rollback();
-    else beginRefusedTransaction(this.#connection);
+    else this.#refused.begin(this.#connection);
   }
 }
 
@@ -82,6 +84,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
   readonly identity: object = this;
   readonly #open: () => Db;
   readonly #joined = new WeakMap<object, BuiltinConnection<Db>>();
+  readonly #refused = new RefusedTransactions();
   #opened: Connections<Db> | undefined;
 
   constructor(open: () => Db) {
@@ -138,7 +141,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
     }
     // For compatibility, `fire` allows `bun:sqlite` beside `node:sqlite`.
     if ([connection.driver, writer.driver].includes("better-sqlite3")) requireSameDriver(connection, writer);
-    const tx = new JoinedTransaction(connection);
+    const tx = new JoinedTransaction(connection, this.#refused);
     const call = joiningCall.getStore();
     if (call?.isActive) call.joined.push(tx);
     return tx;
@@ -163,7 +166,7 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
       );
     }
     requireSameDriver(connection, writer);
-    return new JoinedTransaction(connection);
+    return new JoinedTransaction(connection, this.#refused);
   }
 
   /** Keeps one wrapper for each of the application's connections, so that statements are prepared once. */
@@ -184,10 +187,15 @@ export class BuiltinSqlite<Db extends SqliteDatabase> implements SqliteClient<Db
   }
 
   reconnect(): void {
-    this.close();
+    this.#disconnect();
   }
 
   close(): void {
+    this.#refused.close();
+    this.#disconnect();
+  }
+
+  #disconnect(): void {
     const connections = new Set([this.#opened?.reader, this.#opened?.writer]);
     this.#opened = undefined;
     for (const connection of connections) connection?.close();
