@@ -83,9 +83,10 @@ export interface Settings {
   /** Whether `fire` outside a transaction logs a warning, once per event name. Default true. */
   readonly warnOutsideTransaction?: boolean;
   /**
-   * Whether to stop receivers that fire each other's events: after 10,000 steps, or 1,000 eager ones. An inline receiver
-   * then fails its transaction with a `RangeError`, an on-commit receiver is skipped, an eager delivery is left to the
-   * relay, and `deliverPending` and `drainOutbox` end. Default true. Set false only for a longer chain that does end.
+   * Whether to stop receivers that fire each other's events. After 1,000 steps, an inline receiver fails its transaction
+   * with a `RangeError`, an on-commit receiver is skipped, an eager delivery is left to the relay, and `deliverPending`
+   * and `drainOutbox` end. After 10,000 steps without a due time, a relay makes the delivery dead. Default true. Set
+   * false only for a longer chain that does end.
    */
   readonly stopCycles?: boolean;
   /**

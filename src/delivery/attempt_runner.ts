@@ -15,6 +15,7 @@ import { AttemptTimeouts } from "./executor/attempt_timeouts.ts";
 import { callHandler } from "./executor/call_handler.ts";
 import { DurableContext } from "./executor/context.ts";
 import { decode } from "./executor/decode.ts";
+import { stopCycle } from "./executor/durable_cycles.ts";
 import { enqueueTask } from "./executor/enqueue_task.ts";
 import { runMiddleware } from "./executor/middleware.ts";
 import { groupForBatches, OpenBatches } from "./executor/open_batches.ts";
@@ -70,6 +71,7 @@ export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage"> {
   readonly runsTasks?: boolean;
   readonly orphanAfterMs?: number;
   readonly runsUntilStopped?: boolean;
+  readonly isSinglePass?: boolean;
 }
 
 /**
@@ -168,6 +170,10 @@ export class AttemptRunner implements Runner {
       const isInTransaction = this.#options.within !== undefined;
       const decoding = attempt.outcome ? undefined : decode(this.#core, attempt, this.#versionSkew, isInTransaction);
       if (decoding) await decoding;
+      // A pass ends at a cycle instead, and leaves it owed.
+      const mayStop = !attempt.outcome && !isInTransaction && !this.#options.isSinglePass;
+      const stopping = mayStop ? stopCycle(this.#core, attempt) : undefined;
+      if (stopping) await stopping;
       for (let checking; (checking = this.#cancellations.check(attempt));) await checking;
       if (!attempt.outcome && this.#isForTaskQueue(attempt)) await this.#enqueue(attempt);
       if (!attempt.outcome) this.#begin(attempt);

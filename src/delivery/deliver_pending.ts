@@ -14,7 +14,8 @@ import type { ClaimResult } from "./fetcher/fetcher.ts";
 import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
 import { orphanReopenerOf } from "./orphan_reopener.ts";
 import { clampedConcurrency } from "./concurrency.ts";
-import { DrainedChains } from "./drained_chains.ts";
+import { findCycle } from "./executor/durable_cycles.ts";
+import { ChainCounts } from "../firing/chain_counts.ts";
 import { deliveryStateOf } from "./state.ts";
 import { realTimers } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
@@ -57,7 +58,7 @@ export interface DeliverPendingOptions {
  * that become due during the call. Use it instead of a relay in scheduled jobs and tests.
  *
  * It does not wait for a failed delivery's backoff, so the retry is usually left to a later call. So is
- * the rest of a cycle of receivers, after 10,000 steps.
+ * the rest of a cycle of receivers, after 1,000 steps.
  *
  * A delivery whose receiver no process lists stays owed at first, because a new process cannot know which others are
  * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`,
@@ -115,7 +116,6 @@ class DeliveryPass {
   readonly #target: DeliveryTarget;
   readonly #request: DueRequest;
   readonly #pipeline: DeliveryPipeline;
-  readonly #chains: DrainedChains | undefined;
   /** How many claims in a row have found nothing. */
   #emptyClaims = 0;
 
@@ -123,15 +123,16 @@ class DeliveryPass {
     this.#target = target;
     this.#request = request;
     this.#pipeline = pipeline;
-    this.#chains = target.core.settings.stopCycles ? new DrainedChains() : undefined;
   }
 
   async run(): Promise<DeliveryCounts> {
+    const { core, within } = this.#target;
+    using chains = core.settings.stopCycles ? new ChainCounts(core) : undefined;
     await this.#prepare();
     while (!this.#isStopped) {
       const claim = await this.#claim();
-      const cycle = this.#chains?.add(claim.rows);
       await this.#deliver(claim);
+      const cycle = chains && await findCycle(core, chains, claim.rows, within?.storageTx);
       if (cycle !== undefined) {
         this.#request.onCycle(cycle);
         break;

@@ -35,7 +35,7 @@ export interface DrainOutboxOptions {
  * roll them all back; nothing is waited for or orphaned
  * @returns attempt counts by resulting status
  * @throws {TypeError} for a joined transaction that cannot deliver: any on MySQL, and most ORMs' on Postgres
- * @throws {RangeError} after 10,000 steps of receivers that fire each other's events; the rest stays owed
+ * @throws {RangeError} after 1,000 steps of receivers that fire each other's events; the rest stays owed
  * @throws the database's error if it is unreachable
  *
  * @example A receiver that always fails

@@ -1,8 +1,8 @@
 // Limits chains of inline, on-commit and eager receivers, each of which fires the next one's event. They run in the
 // firing process, so a cycle would use ever more memory, or keep a transaction or the outbox from ending.
 //
-// A refused eager step stays owed, but another step's work is lost. So the others have a higher limit and count only
-// the steps since the last eager one, which lets the eager step of a mixed cycle reach its limit first.
+// A refused eager step stays owed, but another step's work is lost. So the others count only the steps since the last
+// eager one, which lets the eager step of a mixed cycle reach the limit first.
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
@@ -11,18 +11,18 @@ import { warnOnce } from "../util/once.ts";
 
 const log = logger(["firing"]);
 
-/** The most steps in a chain. High enough for a receiver that pages through work. */
-export const MAX_STEPS = 10_000;
-/** An eager step holds a whole pipeline, and refusing it only leaves its work to the relay. */
-const MAX_EAGER_STEPS = 1_000;
-/** Each statement gets slower with the number of savepoints around it. */
-const MAX_SAVEPOINTS = 1_000;
+/** How deep a chain may get. A cycle reaches this within seconds, also on a remote database. */
+export const MAX_DEPTH = 1_000;
 
+/** A receiver that has led to itself this often is taken for a cycle, and not for a shallow tree of work. */
+export const DEEP_REPEATS = 10;
 /**
- * A cycle that fires several events at once fills the memory long before it is deep. So the limit also applies to the
- * number of unfinished steps that have repeated their receiver this often. Shallow or sequential fan-out is not limited.
+ * A cycle that fires several events at once fills the memory long before it is deep. So the number of unfinished steps
+ * with `DEEP_REPEATS` is limited too. Shallow or sequential fan-out is not.
  */
-const DEEP_REPEATS = 10;
+const MAX_UNFINISHED = 10_000;
+/** An eager step holds a whole pipeline, and refusing it only leaves its work to the relay. */
+const MAX_UNFINISHED_EAGER = 1_000;
 
 /** The most steps that an error lists. */
 const MAX_NAMED_STEPS = 10;
@@ -64,8 +64,6 @@ export class ChainStep {
   readonly #chain: Chain;
   readonly #depth: number;
   readonly #depthSinceEager: number;
-  /** How many of the inline steps up to this one run in a savepoint that their caller set. */
-  readonly #savepoints: number = 0;
   /** How many of its callers ran the same receiver for the same event name. */
   readonly #repeats: number;
   #holds = 0;
@@ -78,9 +76,6 @@ export class ChainStep {
     this.#isEager = isEager;
     this.#depth = caller ? caller.#depth + 1 : 1;
     this.#depthSinceEager = isEager ? 0 : caller ? caller.#depthSinceEager + 1 : 1;
-    if (transaction && caller && caller.#transaction) {
-      this.#savepoints = caller.#savepoints + (transaction === caller.#transaction ? 0 : 1);
-    }
     const twin = this.#findCaller((step) => step.#name === name);
     this.#repeats = twin ? twin.#repeats + 1 : 0;
     const previous = this.#findCaller((step) => step.#isEager === isEager);
@@ -126,8 +121,10 @@ export class ChainStep {
   }
 
   #isOverLimit(waiting: number): boolean {
-    const [depth, limit] = this.#isEager ? [this.#depth, MAX_EAGER_STEPS] : [this.#depthSinceEager, MAX_STEPS];
-    if (depth > limit || this.#savepoints >= MAX_SAVEPOINTS) return true;
+    const [depth, limit] = this.#isEager
+      ? [this.#depth, MAX_UNFINISHED_EAGER]
+      : [this.#depthSinceEager, MAX_UNFINISHED];
+    if (depth > MAX_DEPTH) return true;
     const { deepStarted, deepRunning } = this.#chain;
     const unawaited = Math.min(deepStarted, this.#transaction?.pendingCount ?? 0);
     return this.#isDeep && Math.max(deepRunning, unawaited, waiting) >= limit;
@@ -168,9 +165,9 @@ export function stepName(eventName: string, receiverKey: string): string {
 }
 
 /** Names a long chain's cycle and the remedy, given its steps' names from the last to the first. */
-export function describeCycle(names: readonly string[]): string {
+export function describeCycle(names: readonly string[], steps: number = names.length - 1): string {
   const length = names.indexOf(names[0]!, 1);
   const cycle = names.slice(0, length > 0 ? Math.min(length, MAX_NAMED_STEPS) : MAX_NAMED_STEPS).reverse();
-  return `a cycle of receivers after ${names.length - 1} steps: ${cycle.join(" -> ")} -> and so on. ` +
+  return `a cycle of receivers after ${steps} steps: ${cycle.join(" -> ")} -> and so on. ` +
     "Fire only when something has changed, or repeat the work with a durable receiver that has a due time";
 }

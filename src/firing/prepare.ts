@@ -26,6 +26,7 @@ import {
   type ScopeValues,
   suppressionOf,
 } from "./ambient.ts";
+import { ChainCounts } from "./chain_counts.ts";
 
 const log = logger(["firing"]);
 // A larger payload is probably a copy of a whole object.
@@ -99,6 +100,7 @@ export function prepare(
 ): Prepared {
   requireUsefulDedupeKey(definition, dedupeKey);
   if (definition.key === undefined) requireNoKeyNeeded(definition.name, receivers);
+  if (cause) ChainCounts.add(core, cause);
   const row: NewEvent = {
     id: uuidv7(),
     name: definition.name,

@@ -43,7 +43,7 @@ describe("a cycle of receivers", () => {
     ]);
     const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
-    assert.deepEqual([seen, await owed(outbox)], [20_001, 20_001]);
+    assert.deepEqual([seen, await owed(outbox)], [2001, 2001]);
     assert.deepEqual(logs.lines("error", "firing").map((line) => CYCLE.test(line)), [true]);
   });
 
@@ -115,12 +115,12 @@ describe("a cycle of receivers", () => {
         await using outbox = open([
           receiver(Ping, "echo", (payload, ctx) => fire(ctx, Pong(payload)), { eager }),
           receiver(Pong, "answer", async ({ depth }, ctx) => {
-            if ((reached = depth) < 1010) await fire(ctx, Ping({ depth: depth + 1 }));
+            if ((reached = depth) < 510) await fire(ctx, Ping({ depth: depth + 1 }));
           }, { mode }),
         ]);
         await fire(outbox, ping);
         await drainOutbox(outbox);
-        assert.equal(reached, 1010);
+        assert.equal(reached, 510);
       });
     }
   }
@@ -139,16 +139,17 @@ describe("a cycle of receivers", () => {
     });
   }
 
-  for (const width of [1, 2]) {
-    const echo = (_: unknown, ctx: DeliveryContext) => fireAll(ctx, upTo(width).map(() => ping));
-
+  for (const width of [1, 2, 20]) {
     it(`fails drainOutbox, if a durable receiver fires ${width} of its events`, async () => {
-      await using outbox = open([receiver(Ping, "echo", echo)]);
+      await using outbox = open([receiver(Ping, "echo", (_, ctx) => fireAll(ctx, upTo(width).map(() => ping)))]);
       await fire(outbox, ping);
       await assert.rejects(drainOutbox(outbox), { name: "RangeError", message: CYCLE });
       assert.ok(await owed(outbox) > 0);
     });
+  }
 
+  for (const width of [1, 2]) {
+    const echo = (_: unknown, ctx: DeliveryContext) => fireAll(ctx, upTo(width).map(() => ping));
     const unawaited: Record<string, () => Outbox> = {
       "runs in the background": () => open([receiver(Ping, "echo", echo, onCommit)], { afterCommit: "background" }),
       "does not await its fire": () =>
@@ -191,14 +192,14 @@ describe("a cycle of receivers", () => {
     await using outbox = open([receiver(Ping, "echo", (_, ctx) => fire(ctx, ping))]);
     const logs = await recordLogsOf(outbox);
     await fire(outbox, ping);
-    assert.deepEqual([await deliverPending(outbox), await owed(outbox)], [{ succeeded: 10_001 }, 1]);
+    assert.deepEqual([await deliverPending(outbox), await owed(outbox)], [{ succeeded: 1001 }, 1]);
     assert.match(logs.lines("warning", "delivery").join(), CYCLE);
   });
 
   it("goes on if a receiver schedules its next run with a timer", async () => {
     const done = Promise.withResolvers<void>();
     await using outbox: Outbox = open([receiver(Ping, "echo", ({ depth }) => {
-      if (depth === 10_010) done.resolve();
+      if (depth === 1010) done.resolve();
       else void turn().then(() => fire(outbox, Ping({ depth: depth + 1 })));
     }, onCommit)]);
     await fire(outbox, ping);

@@ -13,6 +13,7 @@ import { deferredBacklogCases } from "./operations/deferred_backlogs.ts";
 import { consumersSeenCases } from "./operations/consumers_seen.ts";
 import { contextCases } from "./delivery/context.ts";
 import { crashSuspectCases } from "./delivery/crash_suspects.ts";
+import { cycleCases } from "./delivery/cycles.ts";
 import { deadCases, failedCases, notifyRelayCases } from "./operations/dead.ts";
 import { decodingCases } from "./delivery/decoding.ts";
 import { dedupeCases } from "./firing/dedupe.ts";
@@ -265,4 +266,5 @@ export const topics: Readonly<Record<string, Cases>> = {
   "ordered receivers": orderedCases,
   "handing keys over": handOverCases,
   "site task": taskSiteCases,
+  "cycles of receivers": cycleCases,
 };
