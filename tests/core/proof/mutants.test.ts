@@ -14,7 +14,7 @@ function candidateTitles(test: string): string[] {
   const suites = new Set(text.match(/suite\/\w+(?=\/(suite|topics)\.ts)/g));
   const shared = [...suites].flatMap((suite) => sourceFiles(`tests/${suite}`)).map((file) => file.text);
   const imported =
-    text.match(/suite\/(?:storage\/(?:postgres_\w+|shared_pool|builtin_driver)|firing\/fire_sync)\.ts/g)?.map((path) =>
+    text.match(/suite\/(?:storage\/(?:postgres_\w+|shared_pool|builtin_driver)|firing\/\w+)\.ts/g)?.map((path) =>
       readText(`tests/${path}`)
     ) ?? [];
   for (const [path] of text.matchAll(/progress\/examples\.ts|races\/\w+\.ts/g)) {
