@@ -11,6 +11,7 @@ import { warnOnce } from "../../util/once.ts";
 import { columnsOf } from "../../storage/sql/settle.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { type Attempt, retryContextOf } from "../attempt/attempt.ts";
+import { CycleStopped } from "../executor/durable_cycles.ts";
 import { withCause } from "../../retry/error_text.ts";
 import { describeDecodeFailure, IS_DEAD, logFailure, NOT_COUNTED, roundedSeconds } from "../../retry/log_failure.ts";
 import { completesWithin } from "../../util/timeout.ts";
@@ -114,6 +115,11 @@ function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
   });
 }
 
+/** Says why an attempt failed before its handler was called. */
+function describeEarlyFailure(error: unknown): string {
+  return isThrown(error, CycleStopped) ? "it is in a cycle of receivers" : describeDecodeFailure(error);
+}
+
 /** Logs why the handler did not run. `status` is null if the delivery is still owed. */
 function logNotRun(attempt: Attempt, names: Names, status: string | null, why: string): void {
   const start = "receiver {receiver} was not run for event {eventName}: {why}; delivery {delivery}";
@@ -139,7 +145,7 @@ function logFailedAttempt(
   // The breaker logs one warning for a whole outage. Under `circuitBreaker`, the error may be a bug instead, so
   // each delivery's first failure is logged too.
   const isPartOfOutage = isDestinationUnavailable(outcome!, retry) && !(retry.isSpared && isFirstTry(delivery));
-  const cause = attempt.startedAt === undefined ? `: ${describeDecodeFailure(thrownBy(outcome!))}` : "";
+  const cause = attempt.startedAt === undefined ? `: ${describeEarlyFailure(thrownBy(outcome!))}` : "";
   logFailure(log, core, {
     level: status === "dead" ? "error" : isPartOfOutage ? "debug" : "warn",
     template: "receiver {receiver} failed to handle event {eventName} on attempt {attempt} of {maxAttempts} " +

@@ -21,12 +21,11 @@ const WINDOW_MS = 3_600_000;
 /** Each cause takes one query. */
 const MAX_CAUSES = 200;
 
-const createCounts = (core: Core): ChainCounts => new ChainCounts(core);
+/** The error of a delivery whose handler was not run, because it would continue a cycle. */
+export class CycleStopped extends PermanentFailure {}
 
-/** The counts of an outbox's relays, task workers and eager deliveries. Counting starts at the first call. */
-export function chainCountsOf(core: Core): ChainCounts {
-  return stateOf(core, createCounts);
-}
+/** Counts for an outbox's relays, task workers and eager deliveries, from their first event that has a cause. */
+const createCounts = (core: Core): ChainCounts => new ChainCounts(core);
 
 /**
  * Fails an attempt permanently if it would continue a cycle that is over the limit. Returns a promise only if it has to
@@ -35,7 +34,7 @@ export function chainCountsOf(core: Core): ChainCounts {
 export function stopCycle(core: Core, attempt: Attempt): Promise<void> | undefined {
   const { event: { causationId, correlationId }, receiverKey, dueAt, fence } = attempt.delivery;
   if (causationId === null || correlationId === null || !core.settings.stopCycles) return;
-  const counts = chainCountsOf(core);
+  const counts = stateOf(core, createCounts);
   const count = counts.get(correlationId, receiverKey);
   if (count === undefined) return;
   const isPaced = dueAt !== null || core.clock.monotonic() - count.since > WINDOW_MS;
@@ -45,7 +44,7 @@ export function stopCycle(core: Core, attempt: Attempt): Promise<void> | undefin
   return confirmCycle(core, attempt.delivery, count).then((cycle) => {
     if (cycle === undefined || attempt.outcome) return;
     (count.stopped ??= new Set()).add(fence.id);
-    const error = new PermanentFailure(`Cannot continue ${cycle}`);
+    const error = new CycleStopped(`Cannot continue ${cycle}`);
     attempt.end({ kind: "failed", error });
     // The log of a failure omits its message.
     warnOnce(core, "durable cycle stopped", receiverKey, () => {

@@ -129,6 +129,7 @@ export const cycleCases: Cases = {
       await deliverTask(outbox, state.messages.pop()!);
     }
     assert.deepEqual([state.reached, (await dead(given)).length], [LAST_STEP, 1]);
+    assert.match(given.logs.lines("error", "delivery").join(), /it is in a cycle of receivers; delivery \d+ is dead/);
   },
 
   ...Object.fromEntries((["a relay", "drainOutbox"] as const).map((way) => [
