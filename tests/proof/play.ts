@@ -353,6 +353,7 @@ export class Play {
       retentionOf: () => ({ app: "proof", retentionMs: RETENTION_MS }),
       blockingReceivers: null,
       expiringReceivers: null,
+      awaitedEvents: null,
     };
     const core = { storage: completeStorage(this.#storage) } as Core;
     const plan = new CleanupPlan(core, EXPIRY_STEPS, { retentionMs: RETENTION_MS, now: this.#now });

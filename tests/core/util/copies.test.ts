@@ -88,6 +88,6 @@ it("names bundlers and hot reloads when the library or an event's module was eva
   await assert.rejects(outbox.transaction((tx) => own.fire(tx, own.event<number>(Sent.name)(1))), advice);
   await assert.rejects(
     outbox.transaction((tx) => own.fire(tx, own.event<number>("parcel.lost")(1))),
-    /list all of its receivers here.*Only if no process has a receiver for it, list it in events$/,
+    /list all of its receivers here.*Only if no process has a receiver for it, add it to events beside the other receivers$/,
   );
 });

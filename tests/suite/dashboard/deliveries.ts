@@ -6,6 +6,7 @@ import {
   causedBy,
   deliverPending,
   erase,
+  event,
   fire,
   fireAll,
   type Outbox,
@@ -250,7 +251,7 @@ export function deliveryPageTests(backend: Backend): void {
     });
 
     it("lists the events that an erased one caused, or erases them too", async () => {
-      await using shop = await openShop(backend, []);
+      await using shop = await openShop(backend, [receiver(event("unrelated"), "unrelated", () => {})]);
       const [a, b] = await fireAll(shop.outbox, orders("a", "b"));
       const [ofA] = await causedBy(a!, () => fireAll(shop.outbox, orders("c")));
       const [ofB] = await causedBy(b!, () => fireAll(shop.outbox, orders("d")));

@@ -120,7 +120,7 @@ export const listDeliveriesCases: Cases = {
       [{ receivers: ["mail", "unknown", "\0"] }, (row) => row.receiverKey === "mail"],
       [{ target: "o'hara" }, (row) => row.target === "o'hara"],
       [{ key: "k'1" }, (row) => row.key === "k'1"],
-      [{ eventId: first }, (row) => row.eventId === first],
+      [{ eventId: first! }, (row) => row.eventId === first],
       [{ deliveryIds }, (row) => deliveryIds.includes(row.id)],
       [{ statuses: ["pending"] }, (row) => row.status === "pending"],
     ];
@@ -210,7 +210,7 @@ export const listDeliveriesCases: Cases = {
     const outbox = given.outbox([receiver(Changed, "hooks", () => {})]);
     const [eventId] = await given.fire(outbox, Changed({ key: "k1" }));
     await given.database.query(`delete from ${given.database.table("events")}`);
-    for (const options of [{}, { eventId }]) {
+    for (const options of [{}, { eventId: eventId! }]) {
       const { deliveries } = await listDeliveries(outbox, options);
       assert.deepEqual(deliveries.map((row) => [row.eventId, row.eventName, row.key]), [[eventId, null, null]]);
     }

@@ -38,8 +38,8 @@ export const listEventsCases: Cases = {
     const [root] = await given.fire(outbox, order());
     const [a, b] = await causedBy(root!, () => given.fire(outbox, order(), order()));
     await given.fire(outbox, ...upTo(4).map(order));
-    assert.deepEqual(await pages(outbox, { correlationId: root, scanLimit: 3, limit: 2 }), [[b, a], [root]]);
-    assert.deepEqual(await pages(outbox, { correlationId: root, scanLimit: 2 }), [[], [], [b, a], [root]]);
+    assert.deepEqual(await pages(outbox, { correlationId: root!, scanLimit: 3, limit: 2 }), [[b, a], [root]]);
+    assert.deepEqual(await pages(outbox, { correlationId: root!, scanLimit: 2 }), [[], [], [b, a], [root]]);
     assert.deepEqual(await pages(outbox, { correlationId: "checkout-7" }), [[]]);
   },
 
