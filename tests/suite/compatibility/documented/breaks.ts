@@ -7,4 +7,9 @@ export interface Break {
 }
 
 /** A break is allowed only where users gain from it. */
-export const BREAKS: readonly Break[] = [];
+export const BREAKS: readonly Break[] = [
+  {
+    changelog: "Deliveries and messages get 20 attempts instead of 5",
+    subjects: ["output of docs/guides/testing.md:48 Test a failure"],
+  },
+];
