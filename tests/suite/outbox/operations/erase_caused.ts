@@ -222,7 +222,7 @@ export const eraseCausedCases: Cases = {
 
   "a limited prune and a consumer warn once if they may not finish erasures, and go on": async (given) => {
     const storage = withErasure(given, { erasedEvents: () => Promise.reject(new Error("permission denied")) });
-    const outbox = given.outbox([], { storage, events: [Changed] });
+    const outbox = given.unheard({ storage, events: [Changed] });
     const warnings = () => given.logs.lines("warning").filter((line) => line.includes("could not clean up")).length;
     await change(outbox, "zoe");
     await assert.rejects(pruneEvents(outbox, expired()), /permission denied/);
