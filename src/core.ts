@@ -54,6 +54,8 @@ export interface Core<Client = unknown> {
   readonly announcingForMs: () => number;
   /** Announces in the background if due. Called after commits, so a process that only fires needs no timer. */
   readonly announceIfDue: () => void;
+  /** Reopens orphans that a claim could overtake on their ordering key. Returns undefined if there can be none. */
+  readonly reopenBeforeClaim: () => Promise<void> | undefined;
   /** Starts the announcement and the upkeep tasks of `deliverPending` in the background, each if due. */
   readonly startUpkeep: () => void;
   /** Starts the search for missed events that follows `deliverPending`. Returns undefined if none is due. */

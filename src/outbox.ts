@@ -168,6 +168,12 @@ export function buildOutbox<Client>(options: CreateOutboxOptions<Client>, clock:
     announce: () => announcer().announce(background),
     announcingForMs: () => announcer().announcingForMs,
     announceIfDue: () => trackWrite(announcer().announceIfDue("fires")),
+    reopenBeforeClaim() {
+      const reopening = announcer().beforeClaim();
+      // The caller handles a failure, but may stop waiting.
+      trackWrite(reopening?.catch(() => {}));
+      return reopening;
+    },
     startUpkeep: () => trackWrite(announceAndRunUpkeep(announcer(), stateOf(core as Core, createUpkeep))),
     searchAfterPass(hasDelivered) {
       const searching = missedEventWatchOf(core as Core).afterPass(hasDelivered, closing.signal);

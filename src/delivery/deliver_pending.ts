@@ -182,7 +182,8 @@ class DeliveryPass {
   async #hasReopenedSince({ reopenedBefore }: PassClaim): Promise<boolean> {
     if (this.#target.within) return false;
     const reopener = orphanReopenerOf(this.#target.core);
-    if (reopener.running !== undefined) await waitBriefly(reopener.running, this.#request.stop);
+    const { running } = reopener;
+    if (running !== undefined) await waitBriefly(running, this.#request.stop);
     return reopener.count > reopenedBefore;
   }
 
@@ -201,12 +202,11 @@ class DeliveryPass {
   async #announceAndReopen(): Promise<void> {
     const { core } = this.#target;
     const { orphanAfterMs, stop } = this.#request;
-    const reopener = orphanReopenerOf(core);
     // A drain announces nothing, so that the next drain may orphan at once.
-    if (orphanAfterMs <= 0) return await reopener.reopen(core.registry.durableKeys);
+    if (orphanAfterMs <= 0) return await orphanReopenerOf(core).reopen(core.registry.durableKeys);
     core.startUpkeep();
-    const { beforeClaim } = reopener;
-    if (beforeClaim !== undefined) await (stop ? untilAborted(beforeClaim, stop) : beforeClaim);
+    const reopening = core.reopenBeforeClaim();
+    if (reopening !== undefined) await (stop ? untilAborted(reopening, stop) : reopening);
   }
 
   /** A test that delivers inside its own transaction must not orphan other receivers' rows. */

@@ -46,6 +46,7 @@ export async function claimEager(
   // those are simply left to the relay, so unordered receivers need not wait for it.
   if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
     await core.databaseCheck.requireOnce();
+    await core.reopenBeforeClaim();
   }
   // Lowered here, or `clampedConcurrency` would log its warning after every commit.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);

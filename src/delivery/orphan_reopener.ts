@@ -1,4 +1,5 @@
 import type { Core } from "../core.ts";
+import { rejectionScope } from "../storage/connection/errors.ts";
 import type { EndedRecord } from "../storage/contract/operations.ts";
 import { errorType, logger } from "../util/log.ts";
 import { stateOf } from "../util/resettable_state.ts";
@@ -23,6 +24,8 @@ export function orphanReopenerOf(core: Core): OrphanReopener {
 export class OrphanReopener {
   readonly #core: Core;
   #running: Promise<void> | undefined;
+  /** When the last look for orphans that ran to its end began, in monotonic time. */
+  #checkedAt = -Infinity;
   #count = 0;
 
   constructor(core: Core) {
@@ -36,12 +39,21 @@ export class OrphanReopener {
 
   /** The work of `reopenAfter` that has not ended, if any. Never rejects. */
   get running(): Promise<void> | undefined {
-    return this.#running;
+    return this.#running?.catch(() => {});
   }
 
-  /** What a first claim must wait for, so that no delivery starts before an earlier orphan of its ordering key. */
-  get beforeClaim(): Promise<void> | undefined {
-    return this.#core.registry.orderedKeys.length > 0 ? this.#running : undefined;
+  /**
+   * What a claim must wait for, so that no delivery starts before an earlier orphan of its ordering key. Undefined if
+   * this process has looked for orphans so recently that its announcement still prevents new ones.
+   *
+   * @param announce starts a look for orphans, if none is running
+   * @returns a promise that rejects if the database is unavailable
+   */
+  beforeClaim(announce: () => Promise<readonly string[]>): Promise<void> | undefined {
+    const { registry, clock, settings } = this.#core;
+    if (registry.orderedKeys.length === 0) return undefined;
+    if (clock.monotonic() - this.#checkedAt < settings.orphanAfterMs * 2 / 3) return undefined;
+    return this.#running ?? this.#start(announce());
   }
 
   /**
@@ -49,11 +61,23 @@ export class OrphanReopener {
    * failure, and the next announcement finds what is left.
    */
   reopenAfter(announcement: Promise<readonly string[]>): Promise<void> {
-    const running = Promise.all([announcement.catch(() => []), this.#running])
-      .then(([receiverKeys]) => this.reopen(receiverKeys))
+    return this.#start(announcement).catch(() => {});
+  }
+
+  #start(announcement: Promise<readonly string[]>): Promise<void> {
+    const startedAt = this.#core.clock.monotonic();
+    const running = Promise.all([announcement, this.running])
+      .then(([receiverKeys]) =>
+        this.reopen(receiverKeys).catch((error) => {
+          log.warn("could not reopen orphaned deliveries ({error}); trying again later", { error: errorType(error) });
+          throw error;
+        })
+      )
       .catch((error) => {
-        log.warn("could not reopen orphaned deliveries ({error}); trying again later", { error: errorType(error) });
+        // A rejection lasts, as for a missing privilege, and must not stop all deliveries.
+        if (rejectionScope(error) === undefined) throw error;
       })
+      .then(() => void (this.#checkedAt = startedAt))
       .finally(() => {
         if (this.#running === running) this.#running = undefined;
       });

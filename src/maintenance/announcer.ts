@@ -51,6 +51,11 @@ export class Announcer {
     await announcement;
   }
 
+  /** Announces and reopens if a claim must wait for that; see `OrphanReopener.beforeClaim`. */
+  beforeClaim(): Promise<void> | undefined {
+    return this.#reopener.beforeClaim(() => this.#announce("delivers"));
+  }
+
   /** Returns the receivers that may have orphans, if this process delivers. */
   async #announce(role: Role): Promise<readonly string[]> {
     // An announcement for a fire does not look for orphans, so it cannot stand in for the other kind.

@@ -1,6 +1,5 @@
 import { type Core, coreOf, isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
-import { orphanReopenerOf } from "../delivery/orphan_reopener.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
 import { runMaintenance } from "../maintenance/maintenance_loop.ts";
 import { isWorthWaitingFor, requireUsableDatabase, Startup } from "../storage/connection/startup.ts";
@@ -171,8 +170,6 @@ async function runLoops(
     }
     void heartbeat.run();
     laneCheck = warnOfUnservedLanes(core, options.lane, options.signal, signal);
-    const { beforeClaim } = orphanReopenerOf(core);
-    if (beforeClaim !== undefined) await untilAborted(beforeClaim, options.signal);
     await loop.run();
   } finally {
     ended.abort();

@@ -40,6 +40,7 @@ export function coreOf(storage: Partial<Storage>, settings: Settings = {}, optio
     announce: () => Promise.resolve(),
     announcingForMs: () => 0,
     announceIfDue: () => {},
+    reopenBeforeClaim: () => undefined,
     startUpkeep: () => {},
     searchAfterPass: () => undefined,
     prepareEager: () => {},

@@ -29,8 +29,8 @@ export const orphanMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/orphan_reopener.ts", OUTBOX, [
     [
       "a claim waits for its key's orphans",
-      "orderedKeys.length > 0",
-      "orderedKeys.length < 0",
+      "orderedKeys.length === 0",
+      "orderedKeys.length >= 0",
       "orphans",
     ],
   ]),

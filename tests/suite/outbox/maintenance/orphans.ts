@@ -98,6 +98,64 @@ const reopeningCases: Cases = Object.fromEntries(
 export const orphanCases: Cases = {
   ...reopeningCases,
 
+  "an eager attempt does not overtake its key's orphans": async (given) => {
+    const steps: number[] = [];
+    const track = (eager: boolean) =>
+      receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true, eager });
+    const before = given.outbox([track(false)]);
+    await given.fire(before, Moved({ step: 1 }));
+    await orphanAll(given, before, 1);
+    const web = given.outbox([track(true)]);
+    await given.fire(web, Moved({ step: 2 }));
+    await backgroundWork(web);
+    await deliverPending(web);
+    assert.deepEqual(steps, [1, 2]);
+  },
+
+  "a pass whose announcement fails does not overtake its key's orphans": async (given) => {
+    const steps: number[] = [];
+    const track = receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true });
+    const before = given.outbox([track]);
+    await given.fire(before, Moved({ step: 1 }));
+    await orphanAll(given, before, 1);
+    await given.fire(before, Moved({ step: 2 }));
+    let isReachable = false;
+    const storage = given.changed({
+      announce: (announcement) =>
+        isReachable ? given.storage.announce(announcement) : Promise.reject(new Error("lost")),
+    });
+    const outbox = given.outbox([track], { storage });
+    await assert.rejects(deliverPending(outbox), /lost/);
+    isReachable = true;
+    await deliverPending(outbox);
+    assert.deepEqual(steps, [1, 2]);
+  },
+
+  "a relay that was cut off does not overtake its key's orphans": async (given) => {
+    const steps: number[] = [];
+    const track = receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true });
+    let connection: Promise<void> | undefined;
+    const storage = given.changed({
+      async announce(announcement) {
+        await connection;
+        return await given.storage.announce(announcement);
+      },
+    });
+    const { outbox, clock } = clocked(given, [track], { storage, settings: { wake: "poll" } });
+    await deliverPending(outbox);
+    await backgroundWork(outbox);
+    const web = given.outbox([track]);
+    await given.fire(web, Moved({ step: 1 }));
+    await orphanAll(given, web, 1);
+    await given.fire(web, Moved({ step: 2 }));
+    clock.advance({ hours: 1 });
+    // Slow enough for a claim to come first, unless it waits.
+    connection = new Promise((resolve) => setTimeout(resolve, 50));
+    await using _relay = await given.relay(outbox);
+    await waitFor(() => steps.length === 2, { what: "the deliveries" });
+    assert.deepEqual(steps, [1, 2]);
+  },
+
   "a reopened orphan keeps its attempts, due time and place in the queue": async (given) => {
     const mail = failing("mail", { due: { minutes: 1 } });
     const first = clocked(given, [mail]);
