@@ -134,7 +134,7 @@ export const orphanCases: Cases = {
   "a relay that was cut off does not overtake its key's orphans": async (given) => {
     const steps: number[] = [];
     const track = receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true });
-    let connection: Promise<void> | undefined;
+    let connection = Promise.resolve();
     const storage = given.changed({
       async announce(announcement) {
         await connection;
