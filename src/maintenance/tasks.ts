@@ -4,7 +4,7 @@ import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingRights } from "../operations/monitor/privileges.ts";
 import { CleanupPlan, EXPIRY_STEPS } from "../operations/remove/cleanup_plan.ts";
 import { prune } from "../operations/remove/prune.ts";
-import { PruneCursors } from "../operations/remove/prune_cursors.ts";
+import { PruneCursors, RECHECKED_PAGES } from "../operations/remove/prune_cursors.ts";
 import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
@@ -88,7 +88,8 @@ export function upkeepOf(core: Core, occasion: Occasion, signal: AbortSignal): U
 /** Prunes by the outbox's settings until done or aborted. Returns the number of events. */
 async function pruneExpired(core: Core, isIdle: boolean, signal: AbortSignal): Promise<number> {
   const { policy, declarations } = await readPrunePolicy(core);
-  await using cursors = new PruneCursors(core, declarations, isIdle);
+  // If the process is idle, nothing has changed since the last recheck.
+  await using cursors = new PruneCursors(core, declarations, isIdle ? 0 : RECHECKED_PAGES);
   const plan = new CleanupPlan(core, EXPIRY_STEPS, { retentionMs: policy.retentionMs });
   const totals = { events: 0, deliveries: 0 };
   try {

@@ -70,9 +70,6 @@ export interface PruneEventsOptions {
  * stays for at least seven days, or for its retention if that is shorter. Another application's events on the same
  * tables keep that application's retention. Idle relays prune automatically; see the `prune` setting.
  *
- * Without `olderThan`, a call rechecks about 10,000 of the events that earlier prunes had to keep, and the next call
- * continues there. If there are more, it can therefore delete fewer events than a dry run counts.
- *
  * Each batch commits separately. A partly deleted event cannot be replayed, and the next prune finishes it even if
  * retention has changed. Each receiver's last success time is preserved. It also finishes erasures and, unless `limit`
  * is set, deletes the expired deliveries of events that were deleted by hand.
@@ -112,7 +109,7 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   const steps = [...now === undefined ? ERASURE_STEPS : [], ...EXPIRY_STEPS, "cancelStranded" as const];
   const plan = new CleanupPlan(core, steps, { retentionMs: policy.retentionMs, now });
   const isRoutine = olderThan === undefined && !dryRun && !confirmed;
-  await using cursors = isRoutine ? new PruneCursors(core, declarations) : undefined;
+  await using cursors = isRoutine ? new PruneCursors(core, declarations, Infinity) : undefined;
   const request: CheckedPrune = {
     policy,
     plan,

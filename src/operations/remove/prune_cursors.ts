@@ -2,7 +2,7 @@
  * Keeps a prune from rereading all the expired events that it must keep, such as those with a dead delivery.
  *
  * Each scan goes from the oldest row to the newest, so kept rows collect at its start. A prune therefore begins behind
- * them, at the scan's frontier. It then rechecks a bounded part of them, where the previous prune stopped.
+ * them, at the scan's frontier. It then rechecks them, from where the previous prune stopped.
  */
 import type { Core } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
@@ -15,7 +15,7 @@ const log = logger(["relay"]);
 /** The kind of the declaration that holds the cursors, for processes that prune only once. */
 const KIND = "prune cursors";
 
-/** How many pages of kept rows one prune rechecks in each scan. Pages in which it deletes something do not count. */
+/** How many pages of kept rows an automatic prune rechecks in each scan. Those in which it deletes do not count. */
 export const RECHECKED_PAGES = 20;
 
 /** Prunes the page that follows a cursor, or the first one for an empty cursor. `next` is null after the last. */
@@ -45,11 +45,11 @@ export class PruneCursors implements AsyncDisposable {
   readonly #recheckedPages: number;
   #hasMoved = false;
 
-  /** @param isIdle whether to skip the recheck, because nothing has happened since the last one */
-  constructor(core: Core, declarations: readonly DeclarationRecord[], isIdle: boolean = false) {
+  /** @param recheckedPages how many pages of kept rows each scan rechecks; `Infinity` for all */
+  constructor(core: Core, declarations: readonly DeclarationRecord[], recheckedPages: number) {
     this.#core = core;
     this.#byScan = stateOf(core, createCursors);
-    this.#recheckedPages = isIdle ? 0 : RECHECKED_PAGES;
+    this.#recheckedPages = recheckedPages;
     if (this.#byScan.size > 0) return;
     const ownName = profileNameOf(core);
     const stored = declarations.find(({ app, kind, name }) =>
@@ -60,7 +60,7 @@ export class PruneCursors implements AsyncDisposable {
     }
   }
 
-  /** Reads the rows behind the frontier, and then rechecks some of those before it. */
+  /** Reads the rows behind the frontier, and then rechecks those before it. */
   readonly scan: Scanner = async (name, prunePage) => {
     const { frontier = "", recheck = "" } = this.#byScan.get(name) ?? {};
     for (let after: string | null = frontier; after !== null;) {
@@ -69,7 +69,13 @@ export class PruneCursors implements AsyncDisposable {
       after = next;
     }
     if (frontier === "") return;
-    let after: string | null = recheck;
+    await this.#recheck(name, recheck, prunePage);
+    // That began in the middle.
+    if (this.#recheckedPages === Infinity && recheck !== "") await this.#recheck(name, "", prunePage);
+  };
+
+  async #recheck(name: string, start: string, prunePage: PrunePage): Promise<void> {
+    let after: string | null = start;
     try {
       for (let keptPages = 0; after !== null && keptPages < this.#recheckedPages;) {
         const { next, hasDeleted } = await prunePage(after);
@@ -77,9 +83,9 @@ export class PruneCursors implements AsyncDisposable {
         after = next;
       }
     } finally {
-      if ((after ?? "") !== recheck) this.#move(name, { recheck: after ?? "" });
+      if ((after ?? "") !== start) this.#move(name, { recheck: after ?? "" });
     }
-  };
+  }
 
   #move(name: string, moved: Partial<Cursors>): void {
     this.#byScan.set(name, { frontier: "", recheck: "", ...this.#byScan.get(name), ...moved });

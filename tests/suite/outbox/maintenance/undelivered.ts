@@ -15,7 +15,9 @@ import {
 } from "../../../../mod.ts";
 import { RECHECKED_PAGES } from "../../../../src/operations/remove/prune_cursors.ts";
 import type { PruneRequest } from "../../../../src/storage/contract/operations.ts";
+import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
+import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later } from "../given.ts";
 
 const Refunded = event<{ isValid: boolean }>("order.refunded");
@@ -93,7 +95,7 @@ export const undeliveredCases: Cases = {
     ])
   )),
 
-  "a new process prunes behind the kept events first, and rechecks only some of them": async (given) => {
+  "a new process prunes behind the kept events first, and rechecks all of them only on request": async (given) => {
     const receivers = [on(Refunded, "pay")];
     const keptCount = RECHECKED_PAGES + 5;
     const first = given.outbox(receivers);
@@ -101,7 +103,7 @@ export const undeliveredCases: Cases = {
     await deliverPending(first);
     const pages: number[] = [];
     /** Prunes in a new process, whose pages hold one event. */
-    async function prune(): Promise<number> {
+    async function prune(isAutomatic = true): Promise<number | undefined> {
       pages.length = 0;
       const { operations } = given.storage;
       const pruneOne = async (request: PruneRequest, now?: bigint) => {
@@ -110,7 +112,10 @@ export const undeliveredCases: Cases = {
         return batch;
       };
       const storage = given.changed({ operations: { ...operations, prune: pruneOne } });
-      return (await pruneEvents(given.outbox(receivers, { storage }), IN_TEN_YEARS)).events;
+      const { outbox, clock } = clocked(given, receivers, { storage });
+      clock.advance({ days: 36_500 });
+      if (!isAutomatic) return (await pruneEvents(outbox)).events;
+      return (await runOnce(outbox, { deadlineMs: 600_000, concurrency: 1, signal: undefined })).upkeep.pruned;
     }
     assert.equal(await prune(), 0);
     assert.equal(pages.length, keptCount + 1);
@@ -123,5 +128,11 @@ export const undeliveredCases: Cases = {
     assert.deepEqual(pages, [1, 0, ...Array(RECHECKED_PAGES).fill(0)]);
     assert.equal(await prune(), 1, "The next prune continues the recheck, and reaches the dismissed delivery");
     assert.equal((await given.events()).length, keptCount - 1);
+
+    // The recheck stops between the two deliveries that are dismissed next.
+    assert.equal(await prune(), 0);
+    const dead = await given.rows();
+    await dismissDeliveries(first, { deliveryIds: [dead[0]!.id, dead.at(-1)!.id], reason: "refunded by hand" });
+    assert.equal(await prune(false), 2);
   },
 };
