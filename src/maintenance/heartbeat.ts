@@ -5,6 +5,7 @@ import { SLOW_COMMIT_MS } from "../storage/connection/standby_watch.ts";
 import { realSleep } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { sharedTimers } from "../util/shared_timer.ts";
+import { storesTestData } from "../util/test_mode.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 const log = logger(["relay"]);
@@ -60,7 +61,7 @@ export class Heartbeat implements AsyncDisposable {
       const error = this.#findError();
       const databaseError = error === undefined ? undefined : errorType(error);
       // ASCII can be stored in every database encoding.
-      const report = JSON.stringify({ ...await this.#report(), databaseError })
+      const report = JSON.stringify({ ...await this.#report(), databaseError, isOfTest: storesTestData() || undefined })
         .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
       if (this.#stop.signal.aborted || clock.monotonic() - this.#rejectedAt < REJECTED_RETRY_MS) return;
       const writing = this.#writing = storage.heartbeats.write(this.#worker, report, KEEP_MS, clock.now());

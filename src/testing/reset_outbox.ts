@@ -26,9 +26,8 @@ export interface ResetOutboxOptions {
  * of owed's tables, and discards what this process remembers about them. That includes the rows of consumers and other
  * applications in the same schema or prefix. Migrations and the application's own tables stay, and ids are not reused.
  *
- * It refuses tables that were used outside a test, as those in `.env` may be, unless the storage's address ends in
- * `_test`. Test files that share the tables must not run in parallel, as they do by default under Vitest, Jest and
- * `node --test`.
+ * It refuses tables that were used outside a test, as those in `.env` may be. Test files that share the tables must not
+ * run in parallel, as they do by default under Vitest, Jest and `node --test`.
  *
  * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`.
  *
@@ -86,7 +85,8 @@ async function requireTestTables(core: Core): Promise<void> {
   if (otherUse === undefined) return;
   throw new Error(
     `Cannot ${WHAT}: the tables at ${core.storage.address} may be live, because ${otherUse}. ` +
-      "Give the tests a database whose name ends in _test. " +
+      "Give the tests a database of their own, whose name ends in _test, and set NODE_ENV=test in the processes " +
+      "that they start. " +
       "If this data is disposable, pass { allowOutsideTests: true } once",
   );
 }

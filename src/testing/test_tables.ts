@@ -2,35 +2,49 @@
 import type { Core } from "../core.ts";
 import { liveWorkers } from "../operations/monitor/workers.ts";
 import { isOfTest, TEST_PREFIX } from "../operations/shared/declarations.ts";
-import { isProfile } from "../storage/contract/applications.ts";
+import { isProfile, type Profile } from "../storage/contract/applications.ts";
+import { INTAKE_KEY } from "../storage/contract/intake.ts";
 
-/** A database or schema whose name says that it is for tests, so that even their child processes may use it. */
+/** The kind of the declaration that each reset leaves. */
+const RESET = "reset";
 const TEST_ADDRESS = /_test(\.\w+)?$/;
 const IN_MEMORY_ADDRESS = /:memory\b/;
 
-/** Returns the evidence that something other than a test uses the tables, or undefined if there is none. */
+/**
+ * Returns the evidence that something other than a test uses the tables, or undefined if there is none.
+ *
+ * Release 0.9.0, SQL and consumers do not record whether they run in a test. The address decides about their rows, but
+ * never outweighs a process that is known to be no test.
+ */
 export async function findOtherUse(core: Core): Promise<string | undefined> {
   const { address, applications } = core.storage;
-  if (TEST_ADDRESS.test(address)) return undefined;
+  const worker = (await liveWorkers(core, undefined)).find(({ isOfTest }) => !isOfTest);
+  if (worker !== undefined) return `the ${worker.kind} ${worker.worker} is running there`;
+
   const declarations = await applications.declarations();
-  const profile = declarations.find((one) => isProfile(one) && !isOfTest(one));
+  const isForTests = TEST_ADDRESS.test(address) || IN_MEMORY_ADDRESS.test(address);
+  const wasReset = declarations.some(({ kind }) => kind === RESET);
+  // A reset by release 0.9.0 deletes that record, so beside it, a profile of that release is not from its tests.
+  const mayBeFromOldTests = (definition: string): boolean =>
+    isForTests && !wasReset && !(JSON.parse(definition) as Profile).isOutsideTest;
+  const profile = declarations.find((one) => isProfile(one) && !isOfTest(one) && !mayBeFromOldTests(one.definition));
   if (profile !== undefined) {
     const action = profile.kind === "fires" ? "fired" : "delivered";
     return `app "${profile.app}" has ${action} events there outside a test`;
   }
-  // Consumers record no profile.
-  const consumer = (await liveWorkers(core, undefined)).find(({ kind }) => kind === "consumer");
-  if (consumer !== undefined) return `the consumer ${consumer.worker} is running there`;
-  if (declarations.some(isOfTest) || IN_MEMORY_ADDRESS.test(address)) return undefined;
-  return await applications.hasEventsOrMessages() ? "they hold events or messages that no test has stored" : undefined;
+  if (isForTests || wasReset) return undefined;
+
+  // A test's profile explains stored events, but not these. The test may have gone on after a refusal.
+  if (await applications.hasRows("inbox") || await applications.hasRows("dead_messages")) {
+    return "they hold a consumer's messages";
+  }
+  const announcements = await applications.lastAnnouncements("background");
+  if (announcements.some(({ app }) => app === INTAKE_KEY)) return "events were fired there from SQL";
+  const isUnexplained = !declarations.some(isOfTest) && await applications.hasRows("events");
+  return isUnexplained ? "they hold events that no test has fired" : undefined;
 }
 
-/** Records that tests use the emptied tables, because a test that only consumes leaves no such record itself. */
+/** Records that tests have emptied the tables, so that what they store from SQL or consume counts as theirs. */
 export async function recordTestUse({ storage, identity, clock }: Core): Promise<void> {
-  if (TEST_ADDRESS.test(storage.address)) return;
-  await storage.applications.declare(
-    identity.app,
-    [{ kind: "reset", name: TEST_PREFIX, definition: "{}" }],
-    clock.now(),
-  );
+  await storage.applications.declare(identity.app, [{ kind: RESET, name: TEST_PREFIX, definition: "{}" }], clock.now());
 }

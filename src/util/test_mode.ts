@@ -26,6 +26,11 @@ export function isTest(): boolean {
   return hasTestOutbox || isUnderTestRunner();
 }
 
+/** Whether the process is a test or was started by one, so that `resetOutbox` may delete what it stores. */
+export function storesTestData(): boolean {
+  return isDeclaredTest() || isUnderTestRunner();
+}
+
 /** Whether `deno test`, `bun test`, `node --test`, Vitest or Jest runs this code, outside production. */
 export function isUnderTestRunner(): boolean {
   if (readVariable("NODE_ENV") === "production") return false;

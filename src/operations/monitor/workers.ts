@@ -49,6 +49,8 @@ export interface WorkerReport {
   readonly staleStatements?: readonly string[];
   /** The class, cause and code of the database error that keeps it from working. */
   readonly databaseError?: string | undefined;
+  /** Set if it belongs to a test. Absent up to 0.9.0. */
+  readonly isOfTest?: true | undefined;
 }
 
 interface ReportedHold {

@@ -16,7 +16,7 @@ import {
   type Profile,
 } from "../../storage/contract/applications.ts";
 import type { Instant } from "../../util/instant.ts";
-import { isDeclaredTest, isUnderTestRunner } from "../../util/test_mode.ts";
+import { storesTestData } from "../../util/test_mode.ts";
 
 /** A profile, as some process last recorded it. */
 export interface StoredProfile extends Profile {
@@ -140,7 +140,7 @@ function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
 /** The name of the rows that describe this process, among those of its `app`. */
 export function profileNameOf(declarant: Declarant): string {
   // A test must not overwrite the record that an application uses the tables, which `resetOutbox` looks for.
-  const prefix = isDeclaredTest() || isUnderTestRunner() ? TEST_PREFIX : "";
+  const prefix = storesTestData() ? TEST_PREFIX : "";
   if (declarant.identity.app !== DEFAULT_APP) return prefix;
   // Applications without a name must not overwrite each other's profile. Most releases of one keep this part of it.
   const [firstSubscription = ""] = subscriptionsOf(profileOf(declarant));
@@ -162,7 +162,7 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
     role === "delivers" || registry.receivers.get(key)!.policy.eager
   );
   return [
-    { kind: role, name, definition: JSON.stringify(profile) },
+    { kind: role, name, definition: JSON.stringify(storesTestData() ? profile : { ...profile, isOutsideTest: true }) },
     ...profile.events.map((event) => ({ kind: eventKindOf(role, name), name: event, definition: "{}" })),
     ...registry.orderedKeys.map((key) => ({
       kind: ORDERED,

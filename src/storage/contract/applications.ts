@@ -45,6 +45,8 @@ export interface Profile {
   readonly keepsEvents?: boolean;
   /** Set if a relay routes its events. Release 0.9.0 gives them no deliveries if it lists no receivers. */
   readonly isPlainProducer?: true;
+  /** Release 0.9.0 never sets this, and gives the profiles of tests no name of their own either. */
+  readonly isOutsideTest?: true;
   readonly events: readonly string[];
   /** The durable receivers, with the events that each gets. */
   readonly receivers: readonly { readonly key: string; readonly events: readonly string[] }[];
@@ -72,8 +74,8 @@ export interface StorageApplications {
   lastAnnouncements(route: "relay" | "background", within?: StorageTransaction): Promise<LastAnnouncement[]>;
   /** Like `declarations`, but rejects where that would return none, for callers that delete by what they read. */
   requireDeclarations(): Promise<DeclarationRecord[]>;
-  /** Whether any event, or any consumer's message, is stored. */
-  hasEventsOrMessages(): Promise<boolean>;
+  /** Whether the table has a row. */
+  hasRows(table: "events" | "inbox" | "dead_messages"): Promise<boolean>;
   /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
   knownConsumers(names: readonly string[]): Promise<string[]>;
 }

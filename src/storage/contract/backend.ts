@@ -225,7 +225,7 @@ const FALLBACKS: Members<Backend> = {
     declarations: answer([]),
     lastAnnouncements: answer([]),
     requireDeclarations: answer([]),
-    hasEventsOrMessages: answer(false),
+    hasRows: answer(false),
   },
   missedEvents: { coverage: answer([]), find: answer([]), otherRecipients: answer([]) },
   routing: { hasUnrouted: answer(false), unrouted: answer(new Map()), matching: answer([]) },

@@ -56,16 +56,12 @@ export function applicationsOn(runner: Runner): StorageApplications {
         },
       }),
 
-    async hasEventsOrMessages() {
-      const reader = new Reader(runner, "look for events and messages");
-      for (const table of ["events", "inbox", "dead_messages"] as const) {
-        const rows = await reader.rows({
-          sql: (columns) => sql`select ${columns} from ${db.table(table)} any_row limit 1`,
-          columns: { id: text("any_row.id") },
-        });
-        if (rows.length > 0) return true;
-      }
-      return false;
+    async hasRows(table) {
+      const rows = await new Reader(runner, "look for stored rows").rows({
+        sql: (columns) => sql`select ${columns} from ${db.table(table)} any_row limit 1`,
+        columns: { id: text("any_row.id") },
+      });
+      return rows.length > 0;
     },
 
     async knownConsumers(names) {

@@ -12,7 +12,10 @@ import {
   runRelay,
 } from "../../../mod.ts";
 import { coreOf, type Role } from "../../../src/core.ts";
+import { Heartbeat } from "../../../src/maintenance/heartbeat.ts";
+import type { WorkerReport } from "../../../src/operations/monitor/workers.ts";
 import { declarationsOf, TEST_PREFIX } from "../../../src/operations/shared/declarations.ts";
+import { INTAKE_KEY } from "../../../src/storage/contract/intake.ts";
 import { assertFired, drainOutbox, inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { backgroundWork } from "../../support/relay.ts";
 import { dialectOf } from "../storage/dialect.ts";
@@ -56,42 +59,61 @@ function outboxAt(given: Given, address: string): Outbox {
   return given.outbox([onOrder("stock")], { storage: given.changed({ address }) });
 }
 
-/** Records what the same outbox would outside a test. */
-async function declareOutsideTest(outbox: Outbox, role: Role): Promise<void> {
+/** Records what the same outbox would outside a test, or in any process of release 0.9.0. */
+async function declareAs(outbox: Outbox, role: Role, process: "an application" | "0.9.0"): Promise<void> {
   const core = coreOf(outbox, "declare");
-  const declarations = declarationsOf(core, role).map((one) => ({ ...one, name: one.name.replace(TEST_PREFIX, "") }));
+  const declarations = declarationsOf(core, role).map(({ kind, name, definition }) => ({
+    kind,
+    name: name.replace(TEST_PREFIX, ""),
+    definition: kind === role && process === "an application"
+      ? JSON.stringify({ ...JSON.parse(definition), isOutsideTest: true })
+      : definition,
+  }));
   await core.storage.applications.declare(core.identity.app, declarations);
 }
 
 export const resetCases: Cases = {
   ...Object.fromEntries((["fires", "delivers"] as const).map((role) => [
-    `refuses tables on which an application ${role}, although tests have used them before and since`,
+    `refuses tables on which an application ${role}, whatever their name, and although tests use them too`,
     async (given: Given) => {
-      const outbox = outboxAt(given, "postgres://db/shop");
-      await resetOutbox(outbox);
-      await declareOutsideTest(outbox, role);
-      await given.fire(outbox, order());
-      await deliverPending(outbox);
-      await assert.rejects(
-        resetOutbox(outbox),
-        /db\/shop may be live, because app "app" has .* outside a test.* _test/,
-      );
-      await assertFired(outbox, OrderPlaced, { times: 1 });
-      await resetOutbox(outbox, { allowOutsideTests: true });
-      await resetOutbox(outbox);
+      for (const address of ["postgres://db/shop_test", "postgres://db/shop"]) {
+        const outbox = outboxAt(given, address);
+        await declareAs(outbox, role, "an application");
+        await given.fire(outbox, order());
+        await deliverPending(outbox);
+        await assert.rejects(resetOutbox(outbox), /may be live, because app "app" has .* outside a test.* _test/);
+        await assertFired(outbox, OrderPlaced, { times: 1 });
+        await resetOutbox(outbox, { allowOutsideTests: true });
+        await resetOutbox(outbox);
+      }
     },
   ])),
 
-  "refuses events and messages that no test has stored, and a consumer of another process": async (given) => {
+  "refuses messages and events of unknown origin, also after a test has fired": async (given) => {
     const outbox = outboxAt(given, "postgres://db/shop");
-    await receiveMessage(billingOf(outbox), message());
-    await assert.rejects(resetOutbox(outbox), /events or messages that no test has stored/);
-    await coreOf(outbox, "empty its tables").storage.operations.deleteAllRows();
+    const { operations } = coreOf(outbox, "empty its tables").storage;
     await given.storage.transaction((tx) => given.storage.append(tx, [anEvent()], []));
-    await assert.rejects(resetOutbox(outbox), /events or messages that no test has stored/);
-    await resetOutbox(outbox, { allowOutsideTests: true });
-    await coreOf(outbox, "beat").storage.heartbeats.write("billing-1", '{"kind":"consumer"}', 60_000);
-    await assert.rejects(resetOutbox(outbox), /the consumer billing-1 is running there/);
+    await assert.rejects(resetOutbox(outbox), /events that no test has fired/);
+    // As the SQL function `fire` does.
+    await given.storage.announce({ app: INTAKE_KEY, release: "", receivers: [INTAKE_KEY] });
+    await given.fire(outbox, order());
+    await assert.rejects(resetOutbox(outbox), /events were fired there from SQL/);
+    await operations.deleteAllRows();
+    await receiveMessage(billingOf(outbox), message());
+    await given.fire(outboxAt(given, "postgres://db/shop"), order());
+    await assert.rejects(resetOutbox(outbox), /a consumer's messages/);
+  },
+
+  "refuses tables on which another process runs a relay or consumer, unless it belongs to a test": async (given) => {
+    const outbox = outboxAt(given, "postgres://db/shop_test");
+    const core = coreOf(outbox, "beat");
+    for (const kind of ["relay", "consumer"]) {
+      await core.storage.heartbeats.write("worker-1", JSON.stringify({ kind }), 60_000);
+      await assert.rejects(resetOutbox(outbox), new RegExp(`the ${kind} worker-1 is running there`));
+    }
+    await using heartbeat = new Heartbeat(core, "worker-1", () => ({ kind: "relay" }) as WorkerReport);
+    await heartbeat.beat();
+    await resetOutbox(outbox);
   },
 
   "empties what an earlier run of tests that only consume has left": async (given) => {
@@ -103,17 +125,24 @@ export const resetCases: Cases = {
     assert.equal(await receiveMessage(billingOf(second), message()), "processed");
   },
 
-  "empties a database whose name ends in _test, whichever process has used it": async (given) => {
+  "takes the data of release 0.9.0 for a test's only at the first reset of a database named for tests": async (
+    given,
+  ) => {
     const outbox = outboxAt(given, "postgres://db/shop_test");
-    await declareOutsideTest(outbox, "delivers");
+    await declareAs(outbox, "fires", "0.9.0");
     await given.fire(outbox, order());
+    await receiveMessage(billingOf(outbox), message());
+    await assert.rejects(resetOutbox(outboxAt(given, "postgres://db/shop")), /has fired events there outside a test/);
     await resetOutbox(outbox);
     await given.nothing();
+    await declareAs(outbox, "fires", "0.9.0");
+    await assert.rejects(resetOutbox(outbox), /has fired events there outside a test/);
   },
 
   "empties every table except the migrations and the application's": async (given) => {
     await using database = await given.fresh();
     await database.storage.migrate();
+    await resetOutbox(given.outbox([], { storage: database.storage }));
     await database.query(`create table ${database.table("notes")} (note text)`);
     await database.query(`insert into ${database.table("notes")} (note) values ('kept')`);
     const outbox = given.outbox([
@@ -128,7 +157,7 @@ export const resetCases: Cases = {
     const { storage } = coreOf(outbox, "fill its tables");
     await storage.inbox.announce("billing", [{ topic: "orders", version: 1 }]);
     await storage.operations.rememberSuccess("stock");
-    await storage.heartbeats.write("worker", "{}", 60_000);
+    await storage.heartbeats.write("worker", '{"isOfTest":true}', 60_000);
     await database.query(`insert into ${database.table("cancellations")} values (1, 'request', 'not needed')`);
     await backgroundWork(outbox);
     const before = await countRows(database);
@@ -148,6 +177,7 @@ export const resetCases: Cases = {
     ]);
     const billing = billingOf(outbox);
     const ids = new Set<string>();
+    await resetOutbox(outbox);
     for (let run = 0; run < 2; run++) {
       await outbox.transaction((tx) => fire(tx, keyedOrder(), { dedupeKey: "1" }));
       await assertFired(outbox, KeyedOrderPlaced, { times: 1 });
