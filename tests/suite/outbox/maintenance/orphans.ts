@@ -12,7 +12,7 @@ import {
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
@@ -85,7 +85,7 @@ const reopeningCases: Cases = Object.fromEntries(
       const storage = given.changed({
         // Slow enough for a claim to come first, unless it waits.
         async announce(announcement) {
-          await new Promise((resolve) => setTimeout(resolve, 50));
+          await takeTime(50);
           return await given.storage.announce(announcement);
         },
       });
@@ -150,7 +150,7 @@ export const orphanCases: Cases = {
     await given.fire(web, Moved({ step: 2 }));
     clock.advance({ hours: 1 });
     // Slow enough for a claim to come first, unless it waits.
-    connection = new Promise((resolve) => setTimeout(resolve, 50));
+    connection = takeTime(50);
     await using _relay = await given.relay(outbox);
     await waitFor(() => steps.length === 2, { what: "the deliveries" });
     assert.deepEqual(steps, [1, 2]);
