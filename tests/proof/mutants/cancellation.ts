@@ -57,7 +57,7 @@ export const cancellationMutants: readonly Mutant[] = [
     ["a claim with a request does not start", "= delivery.cancelReason ?", "= false ?", "if its worker dies"],
   ]),
   ...mutantsOf("src/operations/recover/cancel.ts", OUTBOX, [
-    ["a receiver does not cancel itself", "!ownIds.includes(id) && ", "", "cancels its own deliveries"],
+    ["a receiver does not cancel itself", "[...ownIds, ", "[", "cancels its own deliveries"],
   ]),
   ...mutantsOf("src/operations/recover/replay.ts", OUTBOX, [
     ["a replay drops old requests", "await core.storage.operations.pruneCancellations()", "void 0", "can be replayed"],
