@@ -18,6 +18,8 @@ export const BUDGETS: Readonly<Record<Budgeted, readonly [Counts, Counts, Counts
   "write, warm":                                  [[ 3, 0,  3], [ 3, 0,  3], [ 3, 0,  4], [ 5, 0,  5]],
   "write and fire, cold":                         [[ 8, 2,  8], [ 8, 2,  8], [ 6, 0, 13], [18, 1, 17]],
   "write and fire, warm":                         [[ 3, 0,  5], [ 3, 0,  5], [ 4, 0,  6], [ 7, 0,  7]],
+  "write and fire in a joined transaction, cold": [[16, 3, 12], [16, 3, 12], [ 8, 0, 19], [21, 2, 24]],
+  "write and fire in a joined transaction, warm": [[ 4, 0,  8], [ 6, 0,  8], [ 4, 0, 12], [ 6, 0,  8]],
   "write, fire and deliver, cold":                [[10, 3, 11], [10, 3, 11], [ 9, 0, 24], [24, 2, 32]],
   "write, fire and deliver, warm":                [[ 5, 0,  8], [ 5, 0,  8], [ 9, 0, 17], [20, 0, 22]],
   "write, fire and deliver without waking, cold": [[ 9, 2, 10], [ 9, 2, 10], [ 9, 0, 24], [24, 2, 32]],

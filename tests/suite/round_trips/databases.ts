@@ -19,10 +19,17 @@ export interface GatedDatabase extends AsyncDisposable {
   readonly gate: Gate;
   /** A new storage, which has no connection yet. */
   storage(): Storage;
+  /** A new client of the application's own, which the storage does not share. */
+  application(): Application;
   /** Inserts a row with one parameter, through a transaction's client. */
   write(client: unknown): Promise<unknown>;
   /** Counts the committed rows, bypassing the gate. */
   countWritten(): Promise<number>;
+}
+
+/** Opens the transactions that the outbox joins. Disposal closes its connections. */
+export interface Application extends AsyncDisposable {
+  begin(work: (client: unknown) => Promise<void>): Promise<unknown>;
 }
 
 const POSTGRES_SETUPS = {
@@ -42,12 +49,37 @@ export async function gatedPostgres(url: string, setup: keyof typeof POSTGRES_SE
   return {
     gate,
     storage: () => POSTGRES_SETUPS[setup](gate.url, schema),
+    application: () =>
+      setup === "pg" ? pgApplication(gate.url) : postgresJsApplication(gate.url, setup !== "unprepared"),
     write: setup === "pg"
       ? (client: pg.PoolClient) => client.query(`insert into ${schema}.orders values ($1)`, [1])
       : (tx: TransactionSql) => tx`insert into ${tx(schema)}.orders values (${1})`,
     countWritten: async () => (await sql`select id from ${sql(schema)}.orders`).length,
     ...disposing(stack.move()),
   };
+}
+
+function postgresJsApplication(url: string, prepare: boolean): Application {
+  const sql = postgres(url, { prepare });
+  return { begin: (work) => sql.begin(work), [Symbol.asyncDispose]: () => sql.end() };
+}
+
+function pgApplication(connectionString: string): Application {
+  const pool = new pg.Pool({ connectionString });
+  return { begin: async (work) => commitOn(await pool.connect(), work), [Symbol.asyncDispose]: () => pool.end() };
+}
+
+async function commitOn(
+  connection: { query(text: string): Promise<unknown>; release(): void },
+  work: (client: unknown) => Promise<void>,
+): Promise<void> {
+  try {
+    await connection.query("begin");
+    await work(connection);
+    await connection.query("commit");
+  } finally {
+    connection.release();
+  }
 }
 
 /** Uses the stand-in for a libSQL server. */
@@ -61,6 +93,17 @@ export async function gatedLibsql(): Promise<GatedDatabase> {
   return {
     gate,
     storage: () => libsqlStorage(createClient({ url, fetch: gate.fetch })),
+    application() {
+      const client = createClient({ url, fetch: gate.fetch });
+      return {
+        async begin(work) {
+          const tx = await client.transaction("write");
+          await work(tx);
+          await tx.commit();
+        },
+        [Symbol.asyncDispose]: () => Promise.resolve(client.close()),
+      };
+    },
     write: (tx: Transaction) => tx.execute({ sql: "insert into orders values (?)", args: [1] }),
     countWritten: async () => (await direct.execute("select id from orders")).rows.length,
     ...disposing(stack.move()),
@@ -77,6 +120,13 @@ export async function gatedMysql(url: string): Promise<GatedDatabase> {
     gate,
     // mysql2's connect timeout does not follow virtual time.
     storage: () => mysqlStorage((options) => createPool({ uri: gate.url, ...options, connectTimeout: 0 })),
+    application() {
+      const pool = createPool({ uri: gate.url, connectTimeout: 0 });
+      return {
+        begin: async (work) => commitOn(await pool.getConnection(), work),
+        [Symbol.asyncDispose]: () => pool.end(),
+      };
+    },
     write: (connection: PoolConnection) => connection.query("insert into orders values (?)", [1]),
     countWritten: async () => (await database.query("select id from orders")).length,
     ...disposing(stack.move()),

@@ -11,17 +11,19 @@ import {
   event,
   fire,
   handle,
+  joinTransaction,
   type Outbox,
   pruneEvents,
   type PruneEventsOptions,
   receiver,
   retryParked,
+  type Tx,
 } from "../../../mod.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { type Call, countCold, countWarm } from "../../support/lock_step/calls.ts";
 import { type Cost, LockStepCounter } from "../../support/lock_step/counter.ts";
-import type { GatedDatabase } from "./databases.ts";
+import type { Application, GatedDatabase } from "./databases.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 const Refunded = event<{ id: number }>("orders.refunded");
@@ -41,6 +43,8 @@ const SCENARIOS = {
   "write and fire, warm": (shop) => shop.warm(shop.order).then(shop.drain),
   "write and fire beside an eager receiver, cold": (shop) => shop.cold(shop.order, "otherIsEager").then(shop.drain),
   "write and fire beside an eager receiver, warm": (shop) => shop.warm(shop.order, "otherIsEager").then(shop.drain),
+  "write and fire in a joined transaction, cold": (shop) => shop.joined(countCold).then(shop.drain),
+  "write and fire in a joined transaction, warm": (shop) => shop.joined(countWarm).then(shop.drain),
   "write, fire and deliver, cold": (shop) => shop.cold(shop.order, "eager"),
   "write, fire and deliver, warm": (shop) => shop.warm(shop.order, "eager"),
   "write, fire and deliver without waking, cold": (shop) => shop.cold(shop.order, "eagerWithoutWaking"),
@@ -127,6 +131,21 @@ class Shop {
     return countWarm(this.#counter, () => this.#open(variant), call, prepare);
   }
 
+  /** Counts an order in a transaction on the application's own pool. */
+  joined(count: typeof countCold): Promise<Cost> {
+    const open = (): AsyncDisposable & { application: Application; outbox: Outbox } => {
+      const stack = new AsyncDisposableStack();
+      const application = stack.use(this.#database.application());
+      return Object.assign(stack, { application, outbox: stack.use(this.#open("plain")) });
+    };
+    return count(
+      this.#counter,
+      open,
+      ({ application, outbox }) =>
+        application.begin(async (client) => void await this.#place(joinTransaction(outbox, client))),
+    );
+  }
+
   /** Delivers what a scenario left, and passes its cost on unchanged. */
   readonly drain = async (cost: Cost): Promise<Cost> => {
     await this.cold(deliverPending);
@@ -135,13 +154,7 @@ class Shop {
 
   readonly write = (outbox: Outbox): Promise<void> => outbox.transaction((tx) => this.#insert(tx.client));
 
-  readonly order = (outbox: Outbox): Promise<string | null> =>
-    outbox.transaction(async (tx) => {
-      const id = this.fired.length;
-      this.fired.push(id);
-      await this.#insert(tx.client);
-      return await fire(tx, Placed({ id }));
-    });
+  readonly order = (outbox: Outbox): Promise<string | null> => outbox.transaction((tx) => this.#place(tx));
 
   readonly orderAndErase = async (outbox: Outbox): Promise<void> => {
     const eventId = await this.order(outbox);
@@ -174,6 +187,13 @@ class Shop {
         receiver(Refunded, "refund", () => {}, { eager: variant === "otherIsEager" }),
       ],
     }, clock);
+  }
+
+  async #place(tx: Tx): Promise<string | null> {
+    const id = this.fired.length;
+    this.fired.push(id);
+    await this.#insert(tx.client);
+    return await fire(tx, Placed({ id }));
   }
 
   async #insert(client: unknown): Promise<void> {
