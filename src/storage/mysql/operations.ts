@@ -48,7 +48,6 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     this.#tables = connections.tables;
   }
 
-  /** The server's id and the database's name. Undefined on a read-only server, which may be a replica. */
   /** Asks each joined connection only once. */
   async databaseId(within?: StorageTransaction): Promise<string | undefined> {
     const connection = within && MysqlTransaction.of(within).connection;
@@ -59,6 +58,7 @@ export class MysqlOperations extends SqlOperations implements StorageOperations 
     return id;
   }
 
+  /** The server's id and the database's name. Undefined on a read-only server, which may be a replica. */
   async #readDatabaseId(within: StorageTransaction | undefined): Promise<string | undefined> {
     const session = this.#connections.sessionOf("identify the database", within, "work, short timeout");
     const [database] = await select(session, {

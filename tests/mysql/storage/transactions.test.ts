@@ -495,6 +495,30 @@ describe("transactions on MySQL", () => {
       assert.deepEqual(await stored(), NOTHING);
     });
 
+    it("leaves no read-only transaction on a connection that is released without a ROLLBACK", async () => {
+      await using cleanup = new AsyncDisposableStack();
+      const pool = cleanup.adopt(createPool({ uri: db.url, connectionLimit: 1 }), (pool) => pool.end());
+      const connection = await pool.getConnection();
+      await connection.beginTransaction();
+      await mysqlStorage(db.pool).join(connection).doom();
+      connection.release();
+      await assert.doesNotReject(pool.query("delete from ballast"));
+    });
+
+    it("joins one XA transaction after another on a connection", async () => {
+      await using outbox = outboxOf();
+      using cleanup = new DisposableStack();
+      const connection = cleanup.adopt(await db.pool.getConnection(), (connection) => connection.destroy());
+      for (const n of [1, 2]) {
+        const id = `'${crypto.randomUUID()}'`;
+        await connection.query(`xa start ${id}`);
+        await fire(joinTransaction(outbox, connection), Placed({ n }));
+        await connection.query(`xa end ${id}`);
+        await connection.query(`xa commit ${id} one phase`);
+      }
+      assert.equal((await db.query("select id from owed_events")).length, 2);
+    });
+
     it("fails a COMMIT that follows a caught deadlock", async () => {
       await using outbox = outboxOf();
       const work = inTransaction(async (connection) => {

@@ -51,6 +51,9 @@ const DETACHING = ["release", "reset", "changeUser", "destroy", "end"] as const;
 const REFUSAL = "signal sqlstate '40000' set message_text = " +
   "'Cannot commit: the transaction was refused or ended early, as by a deadlock; check what was stored'";
 
+/** The end of an application's XA transaction shows only in the reply, so it looks early until the next one begins. */
+const XA_START = /^\s*xa\s+(?:start|begin)\b/i;
+
 /** What is known about one connection. */
 interface Watch {
   current: WatchedTransaction;
@@ -89,8 +92,9 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
     const original = connection[method].bind(connection);
     connection[method] = (...args) => {
       if (watch.refusesCommit) {
-        const [boundary] = boundariesIn(statementTextOf(args), "mysql");
-        watch.refusesCommit = boundary === undefined;
+        const text = statementTextOf(args);
+        const [boundary] = boundariesIn(text, "mysql");
+        watch.refusesCommit = boundary === undefined && !XA_START.test(text);
         if (boundary?.command.toLowerCase() === "commit") return failCommit(watch.current, query, args);
       }
       return watch.current.isEnding ? runAfterEnd(watch.current, original, args) : runInside(watch, original, args);
@@ -101,6 +105,8 @@ export function watchTransaction(connection: DriverConnection): WatchedTransacti
     if (typeof original !== "function") continue;
     Reflect.set(connection, method, (...args: unknown[]): unknown => {
       watch.current.isSuperseded = watch.current.isOwnerDone = watch.current.checkout.isOver = true;
+      // The next user must not inherit the read-only transaction that replaced a lost one.
+      if (watch.refusesCommit && method === "release") query("rollback", () => {});
       watch.refusesCommit = false;
       if (!watch.current.isEnding) watch.current.end();
       return original.apply(connection, args);
