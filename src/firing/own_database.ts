@@ -2,6 +2,7 @@
 // transaction's database, where this outbox never looks for them.
 import type { Core } from "../core.ts";
 import { otherDatabaseError } from "../storage/connection/other_database.ts";
+import { mayFillPool } from "../storage/connection/pool_identity.ts";
 import type { StorageTransaction } from "../storage/contract/storage.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
@@ -19,6 +20,8 @@ export const WAIT_MS = 2000;
 interface Verdict {
   /** As of the last answer. Undefined before the first. */
   isOwn?: boolean;
+  /** Whether a transaction went ahead before the first answer. */
+  wasLetThrough?: boolean;
   /** While the outbox's database is being asked: resolves with its answer, or after `WAIT_MS`. */
   waiting?: Promise<unknown> | undefined;
 }
@@ -36,7 +39,11 @@ export async function findOtherDatabase(core: Core, joined: StorageTransaction):
   if (id === undefined) return undefined;
   const verdict = verdictOn(core, id);
   if (verdict.isOwn) return undefined;
-  await (verdict.waiting ??= compare(core, id, verdict));
+  // If the callers hold every connection, the answer cannot come before they commit, and waiting would stall the pool.
+  const canWait = !mayFillPool(core.storage, backendOf(joined));
+  verdict.waiting ??= compare(core, id, verdict);
+  if (canWait) await verdict.waiting;
+  verdict.wasLetThrough ||= verdict.isOwn === undefined;
   return verdict.isOwn === false ? otherDatabaseError(core.storage.address) : undefined;
 }
 
@@ -47,18 +54,18 @@ function verdictOn(core: Core, id: string): Verdict {
   return byId.get(id)!;
 }
 
-async function compare(core: Core, theirs: string, verdict: Verdict): Promise<void> {
-  let wasLetThrough = false;
+function compare(core: Core, theirs: string, verdict: Verdict): Promise<unknown> {
   const answered = withOutboxName(core.name, () =>
     core.storage.operations.databaseId().then((ours) => {
       // A proxy may send the outbox's reads to a replica, which cannot say what its primary's id is.
       verdict.isOwn = ours === undefined || ours === theirs;
-      if (verdict.isOwn || !wasLetThrough) return;
+      if (verdict.isOwn || !verdict.wasLetThrough) return;
+      verdict.wasLetThrough = false;
       log.error(
         "a joined transaction was on another database; its events are stored there, and later ones are refused",
       );
     }, (error) => log.debug("could not identify the database ({error})", { error: errorType(error) })))
     .finally(() => verdict.waiting = undefined);
   trackInBackground(core.background, answered);
-  wasLetThrough = !await completesWithin(answered, WAIT_MS, realTimers) && verdict.isOwn === undefined;
+  return completesWithin(answered, WAIT_MS, realTimers);
 }

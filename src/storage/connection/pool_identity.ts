@@ -10,6 +10,8 @@ export interface TransactionPool {
   readonly identity: object;
   /** Whether no connection can become free until the code in one of these open transactions continues. */
   isExhaustedBy(transactions: readonly StorageTransaction[]): boolean | Promise<boolean>;
+  /** Whether the pool is full, and a joined transaction may be on one of its connections without that being known. */
+  mayBeFilledBy?(joined: StorageTransaction): boolean;
   /** Identifies a transaction that has just begun inside another. */
   nestedSession(nested: StorageTransaction): NestedSession | Promise<NestedSession>;
 }
@@ -44,6 +46,11 @@ export async function isPoolExhaustedBy(
   transactions: readonly StorageTransaction[],
 ): Promise<boolean> {
   return await pools.get(storage.capabilities)?.isExhaustedBy(transactions) ?? false;
+}
+
+/** See {@linkcode TransactionPool.mayBeFilledBy}. */
+export function mayFillPool(storage: Storage, joined: StorageTransaction): boolean {
+  return pools.get(storage.capabilities)?.mayBeFilledBy?.(joined) ?? false;
 }
 
 /** See {@linkcode TransactionPool.nestedSession}. Undefined for a storage whose pool is unknown. */

@@ -110,6 +110,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     registerPool(this.capabilities, {
       identity: connections.identity,
       isExhaustedBy: (transactions) => isExhaustedBy(connections, transactions),
+      mayBeFilledBy: (joined) => connections.mayBeFilledBy(asPostgres(joined).joined),
       nestedSession,
     });
     registerOrigin(this);

@@ -2,16 +2,22 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool, type PoolClient } from "pg";
 import postgres from "postgres4";
-import { createOutbox, event, fire, joinTransaction, receiver } from "../../../mod.ts";
+import { createOutbox, event, fire, joinTransaction, outboxHealth, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { assertJoinsOwnDatabase, type Shard } from "../../suite/outbox/own_database.ts";
+import { assertJoinsOwnDatabase, type Shard, withoutTimeLimit } from "../../suite/outbox/own_database.ts";
 import { freshDatabase } from "../../support/databases.ts";
+import { recordLogs } from "../../suite/outbox/logs.ts";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres, startStandby } from "../../support/postgres_server.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-function onPgPool(url: string, cleanup: AsyncDisposableStack, wrap: (client: PoolClient) => unknown): Shard {
-  const pool = cleanup.adopt(new Pool({ connectionString: url, max: 1 }), (pool) => pool.end());
+/** Hides the client, as Prisma does. */
+function beneathOrm(client: PoolClient): unknown {
+  return { $queryRawUnsafe: async (text: string, ...values: string[]) => (await client.query(text, values)).rows };
+}
+
+function onPgPool(url: string, cleanup: AsyncDisposableStack, wrap: (client: PoolClient) => unknown, max = 1): Shard {
+  const pool = cleanup.adopt(new Pool({ connectionString: url, max }), (pool) => pool.end());
   return {
     storage: postgresStorage(pool),
     async begin(work) {
@@ -36,10 +42,7 @@ const SETUPS: Record<string, (url: string, cleanup: AsyncDisposableStack) => Sha
     return { storage: postgresStorage(sql), begin: (work) => sql.begin(work) };
   },
   "pg, whose only connection the caller holds": (url, cleanup) => onPgPool(url, cleanup, (client) => client),
-  "an ORM that holds the only connection of a pg pool": (url, cleanup) =>
-    onPgPool(url, cleanup, (client) => ({
-      $queryRawUnsafe: async (text: string, ...values: string[]) => (await client.query(text, values)).rows,
-    })),
+  "an ORM that holds the only connection of a pg pool": (url, cleanup) => onPgPool(url, cleanup, beneathOrm),
   "an ORM that runs the statements itself, on a pool that the storage does not share": (url, cleanup) => {
     const sql = cleanup.adopt(postgres(url), (sql) => sql.end());
     const asPrisma = (trx: postgres.TransactionSql) => ({
@@ -83,6 +86,36 @@ it("an outbox accepts its primary's transaction after a restart, and when its ow
   await using standby = await startStandby(primary);
   await using proxied = open(standby.url);
   assert.equal(await place(proxied), 3);
+});
+
+describe("when an ORM's first transactions fill the shared pool", () => {
+  const Placed = event("order.placed");
+  const receivers = [receiver(Placed, "mail", () => {})];
+
+  it("they do not wait for the outbox to ask its own database", async () => {
+    await using database = await freshDatabase();
+    await using cleanup = new AsyncDisposableStack();
+    const { storage, begin } = onPgPool(database.url, cleanup, beneathOrm, 2);
+    await storage.migrate();
+    await using outbox = createOutbox({ storage, receivers });
+    using _ = withoutTimeLimit();
+    await Promise.all([1, 2, 3, 4].map(() => begin((trx) => fire(joinTransaction(outbox, trx), Placed({})))));
+    assert.equal((await outboxHealth(outbox)).owed, 4);
+  });
+
+  it("a join on another database is logged, and the next is refused", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const shard = async () => onPgPool(cleanup.use(await freshDatabase()).url, cleanup, beneathOrm, 2);
+    const [own, other] = [await shard(), await shard()];
+    for (const { storage } of [own, other]) await storage.migrate();
+    const logs = await recordLogs();
+    await using outbox = createOutbox({ storage: own.storage, receivers });
+    const whilePoolIsFull = () =>
+      own.begin(() => own.begin(() => other.begin((trx) => fire(joinTransaction(outbox, trx), Placed({})))));
+    await whilePoolIsFull();
+    await waitFor(() => logs.problems().some((line) => line.includes("was on another database")), { what: "the log" });
+    await assert.rejects(whilePoolIsFull(), /it is not on the outbox's database/);
+  });
 });
 
 it("an outbox asks its own database once, however many transactions it joins", async () => {

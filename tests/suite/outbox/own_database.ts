@@ -44,7 +44,7 @@ export async function assertJoinsOwnDatabase(own: Shard, other: Shard): Promise<
  * A check that is not answered in time lets the fire go ahead, which a busy machine must not cause. Without the limit,
  * a check that waited for its caller's connection would hang.
  */
-function withoutTimeLimit(): Disposable {
+export function withoutTimeLimit(): Disposable {
   const { setTimeout } = realTimers;
   Object.assign(realTimers, {
     setTimeout: (run: () => void, ms: number) => ms === WAIT_MS ? undefined : setTimeout(run, ms),

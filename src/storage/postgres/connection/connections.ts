@@ -40,7 +40,7 @@ import {
   type Source,
 } from "../drivers/detect.ts";
 import { closingIdleConnections } from "../drivers/idle_connections.ts";
-import { hasQueue, isPgPool } from "../drivers/pg.ts";
+import { hasQueue, isFull, isPgPool } from "../drivers/pg.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
 import {
@@ -196,6 +196,11 @@ export class Connections<Tx> {
   /** Whether a joined transaction is known to be on a connection of the application's shared client. */
   hasLent(joined: Joined<unknown>): boolean {
     return isConnectionOf(this.#source, joined);
+  }
+
+  /** Whether the shared pool is full, and an ORM hides whether its transaction is on one of the connections. */
+  mayBeFilledBy({ throughOrm = false }: Joined<unknown>): boolean {
+    return throughOrm && isPgPool(this.#source) && isFull(this.#source);
   }
 
   /** Whether a new transaction has to wait for one of ours to end. */

@@ -168,7 +168,8 @@ export function hasQueue(pool: PgPool<unknown>): boolean {
   return ((pool as { waitingCount?: number }).waitingCount ?? 0) > 0 && isFull(pool);
 }
 
-function isFull(pool: PgPool<unknown>): boolean {
+/** Whether a new request would have to wait for a connection. */
+export function isFull(pool: PgPool<unknown>): boolean {
   const { idleCount = 0, waitingCount = 0 } = pool as { idleCount?: number; waitingCount?: number };
   return pool.totalCount - idleCount + waitingCount >= Number((pool.options as Options).max ?? 10);
 }
