@@ -24,6 +24,7 @@ import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
+import { requireKnownNames } from "./cancel_names.ts";
 import { type PlannedRequest, requestsFor, storeRequests } from "./cancel_unrouted.ts";
 import { receiversToSpare } from "./own_deliveries.ts";
 
@@ -97,8 +98,9 @@ const PAGE_IDS = 100_000;
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
- * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key; and for a `key` or
- * `target` that a named event or receiver cannot have
+ * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key; for a `key` or
+ * `target` that a named event or receiver cannot have; and, if the outbox lists durable receivers, for the name of a
+ * receiver or event that no process has recorded and that has nothing to cancel
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -177,6 +179,8 @@ async function cancel(
 ): Promise<Cancelled> {
   const { key, reason, limit = Infinity, dryRun, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
+  // A declaration cannot be misspelt.
+  await requireKnownNames(core, isEvent(options.event) ? { ...filter, eventName: undefined } : filter, within);
   const plan = (): Promise<PlannedRequest[]> => requestsFor(core, { ...filter, key }, within);
   const hasUnrouted = (await plan()).length > 0;
   let done = await cancelExisting(core, filter, ownIds, options, within, 0);

@@ -44,16 +44,15 @@ describe("suggestions for typos", () => {
         ["events", "--name", "cli.notde"],
         'owed: unknown event "cli.notde" (did you mean "cli.noted"?)',
       ],
-      [
-        ["cancel", "--event", "cli.notde", "--reason", "x", "--yes"],
-        'owed: unknown event "cli.notde" (did you mean "cli.noted"?)',
-      ],
       [["dead", "--receiver", "fail"], ""],
     ];
     for (const [[name, ...args], says] of looked) {
       const { code, stderr } = await relay([name!, app("function"), ...args]);
       assert.deepEqual([code, stderr], [0, says]);
     }
+    const refused = await relay(["cancel", app("function"), "--event", "cli.notde", "--reason", "x", "--yes"]);
+    assert.notEqual(refused.code, 0);
+    assert.match(refused.stderr, /Cannot cancel deliveries of event "cli.notde"/);
   });
 });
 

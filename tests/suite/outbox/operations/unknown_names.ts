@@ -16,14 +16,11 @@ import { backgroundWork } from "../../../support/relay.ts";
 import { billing } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import type { Cases, Given } from "../given.ts";
-import { onOrder, order } from "../samples.ts";
+import { onOrder, order, OrderPlaced } from "../samples.ts";
 
 const reason = "no longer wanted";
 
 const ON_RECEIVERS: Record<string, (outbox: Outbox, receivers: string[]) => Promise<unknown>> = {
-  cancelDeliveries: (outbox, receivers) => cancelDeliveries(outbox, { receivers, reason }),
-  "cancelDeliveries in a transaction": (outbox, receivers) =>
-    outbox.transaction((tx) => cancelDeliveries(tx, { receivers, reason })),
   deadDeliveries: (outbox, receivers) => deadDeliveries(outbox, { receivers }),
   failedDeliveries: (outbox, receivers) => failedDeliveries(outbox, { receivers }),
   listDeliveries: (outbox, receivers) => listDeliveries(outbox, { receivers }),
@@ -48,6 +45,29 @@ export const unknownNameCases: Cases = {
       },
     ]),
   ),
+
+  "a cancellation refuses a name that is known nowhere, and changes nothing": async (given) => {
+    await given.storage.announce({ app: "other", release: "", receivers: ["elsewhere"] });
+    const outbox = given.outbox([onOrder("remind")]);
+    await given.fire(outbox, order());
+    const misspelt = { receivers: ["remind", "elsewhere", "remnid"], reason };
+    const refusal = { name: "TypeError", message: /of receiver "remnid": .* check its spelling/ };
+    await assert.rejects(cancelDeliveries(outbox, misspelt), refusal);
+    await assert.rejects(outbox.transaction((tx) => cancelDeliveries(tx, misspelt)), refusal);
+    await assert.rejects(cancelDeliveries(outbox, { event: "orders.plcaed", reason }), /of event "orders.plcaed"/);
+    assert.deepEqual(await cancelDeliveries(outbox, { receivers: ["remind", "elsewhere"], reason }), { cancelled: 1 });
+  },
+
+  "a plain producer's cancellation only warns, because its relay may not have started": async (given) => {
+    const producer = given.outbox([], { events: [OrderPlaced] });
+    await cancelDeliveries(producer, { receivers: ["remind"], reason });
+    await producer.transaction((tx) => cancelDeliveries(tx, { receivers: ["remind", "mail"], reason }));
+    await backgroundWork(producer);
+    assert.deepEqual(
+      given.logs.problems().map((line) => /of receiver (\w+), which no process/.exec(line)?.[1]),
+      ["remind", "mail"],
+    );
+  },
 
   "a receiver whose deliveries are found is known without an announcement": async (given) => {
     const before = given.outbox([onOrder("removed")]);
