@@ -112,6 +112,7 @@ export class Model {
     if (completes) row.completedAt = now;
     if (row.cancelReason !== undefined && status !== "succeeded") {
       Object.assign(row, { status: "cancelled", completedAt: now, lastError: row.cancelReason });
+      if (status !== "cancelled") return "cancelled";
     }
     return "applied";
   }

@@ -35,6 +35,7 @@ const OUTCOMES = {
 function outcomeOf({ outcome, answer, settlement }: Attempt): AttemptOutcome {
   if (outcome?.kind === "enqueued") return "handed_over";
   if (outcome?.kind === "lost" || answer === "lost") return "lost";
+  if (answer === "cancelled") return "cancelled";
   // "gone" means that the row was deleted meanwhile.
   if (!settlement || answer === "gone") return "unrecorded";
   return OUTCOMES[settlement.kind];

@@ -29,7 +29,7 @@ export interface DeliveryCounts {
   dead?: number;
   /** Addressed to a receiver that no process lists. */
   orphaned?: number;
-  /** Ended by `NoLongerNeeded`, or not run because the event was erased or deleted by hand. */
+  /** Ended by `NoLongerNeeded` or by a cancellation after its claim, or not run because the event was erased or deleted by hand. */
   cancelled?: number;
 }
 
@@ -98,7 +98,7 @@ export class Completer {
     const core = this.#core;
     core.observers.current?.attempted?.(reportOf(attempt));
     if (!attempt.settlement || !attempt.wasRecorded) return;
-    const { status } = columnsOf(attempt.settlement);
+    const status = attempt.answer === "cancelled" ? "cancelled" : columnsOf(attempt.settlement).status;
     if (status !== null) this.counts[status] = (this.counts[status] ?? 0) + 1;
     // `quietReceivers` needs to know of successes that leave no row. A caller's transaction may still roll back.
     if (status === "succeeded" && !core.settings.keepSettled && !this.#within) {

@@ -69,6 +69,13 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
       { ...names, error: errorType(outcome.error) },
     );
   }
+  if (answer === "cancelled") {
+    const ending = outcome?.kind === "failed" ? "failed with {error}" : "did not succeed";
+    log.info(`receiver {receiver} ${ending}; delivery {delivery} is cancelled, as was requested after its claim`, {
+      ...names,
+      ...outcome?.kind === "failed" && { error: errorType(outcome.error) },
+    });
+  }
   if (answer === "applied" || answer === "already") await reportRecorded(core, attempt, names);
 }
 

@@ -67,9 +67,10 @@ export interface FencedSettlement {
  * The result of writing a settlement.
  *
  * - `applied`: recorded.
+ * - `cancelled`: recorded, but a request to cancel the delivery has decided its status instead.
  * - `lost`: another claim holds the row; nothing changed.
  * - `busy`: the row is locked (our own receiver's transaction is still closing); send it again.
  * - `gone`: the row was deleted.
  * - `already`: this claim was already settled, but the response was lost.
  */
-export type Answer = "applied" | "lost" | "busy" | "gone" | "already";
+export type Answer = "applied" | "cancelled" | "lost" | "busy" | "gone" | "already";

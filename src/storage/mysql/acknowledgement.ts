@@ -11,6 +11,7 @@ import { WorkFailed } from "../../errors.ts";
 import { sharedTimers } from "../../util/shared_timer.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import { wasWritten } from "../sql/cancellation.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -133,11 +134,12 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
 
   /** Commits the work with the settlements. */
   async #commit(fenced: readonly FencedSettlement[]): Promise<Answer[]> {
+    const answers = this.#savepoint === undefined ? fenced.map((): Answer => "applied") : await this.#settle(fenced);
     if (this.#savepoint === undefined) {
       if (!isForgotten(fenced[0]!) && needsFreshTimestamp(this.#openedAt)) {
         await refreshCompletionTime(this.#outer.session, this.#connections.tables, idsOf(this.#fences));
       }
-    } else if ((await this.#settle(fenced)).some((answer) => answer !== "applied")) {
+    } else if (!answers.every(wasWritten)) {
       // The rows were locked, so the receiver itself must have changed one.
       await this.abandon();
       return this.#allLost();
@@ -145,7 +147,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     if (this.#own === undefined) await this.#savepoint!.release();
     else await this.#commitOwn();
     this.#end("finished");
-    return fenced.map(() => "applied");
+    return answers;
   }
 
   /** Rolls the work back and records the outcomes: under the row locks if they remain, or else under the lease. */

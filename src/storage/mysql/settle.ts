@@ -82,7 +82,9 @@ export async function settleIn(
     const { fence } = fenced;
     if (isHeld(locked.get(fence.id), fence) && !applied.has(fence.id)) {
       applied.set(fence.id, fenced);
-      return "applied";
+      const { kind } = fenced.settlement;
+      if (kind === "succeeded" || kind === "cancelled") return "applied";
+      return (locked.get(fence.id) as StoredDelivery).cancelReason === null ? "applied" : "cancelled";
     }
     if (isHeld(skipped.get(fence.id), fence)) return "busy";
     const row = locked.get(fence.id) ?? skipped.get(fence.id);

@@ -6,6 +6,7 @@ import { delayStartOf, isForgotten, oncePerRow } from "../sql/settle.ts";
 import type { Run } from "./drivers/client.ts";
 import { storable } from "./connection/encoding.ts";
 import { mayBeRowError } from "./drivers/errors.ts";
+import type { SettlementException } from "./statements/settle.ts";
 import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 
@@ -73,19 +74,21 @@ function areUniformSuccesses(settlements: readonly FencedSettlement[]): boolean 
  * Records settlements, at least one of them a success, whose rows this transaction has locked. Sends the statement
  * synchronously, so that COMMIT can be pipelined behind it. Raises 22012 unless every row still matches its fence.
  */
-export function settleLocked(
+export async function settleLocked(
   run: Run,
   statements: Statements,
   settlements: readonly FencedSettlement[],
-): Promise<unknown> {
+): Promise<Answer[]> {
   if (!areUniformSuccesses(settlements)) {
-    return query(run, statements.settleBatch, { settlements, now: delayStartOf(settlements) });
+    const [row] = await query(run, statements.settleBatch, { settlements, now: delayStartOf(settlements) });
+    return settlements.map(({ fence }) => row!.cancelledIds.includes(fence.id) ? "cancelled" : "applied");
   }
   const fences = settlements.map(({ fence }) => fence);
   const isKept = !isForgotten(settlements[0]!);
-  return fences.length === 1
+  await (fences.length === 1
     ? query(run, isKept ? statements.succeedWithin : statements.forgetWithin, fences[0]!)
-    : query(run, isKept ? statements.succeedBatch : statements.forgetBatch, { fences, count: fences.length });
+    : query(run, isKept ? statements.succeedBatch : statements.forgetBatch, { fences, count: fences.length }));
+  return settlements.map(() => "applied");
 }
 
 /** Adapts the settlements' error texts to the database's encoding. */
@@ -107,8 +110,8 @@ export async function settleTogether(
   now: Instant | undefined,
 ): Promise<Answer[]> {
   return await inRounds(await storableSettlements(run, statements, settlements), async (round) => {
-    const missed = await query(run, statement, { settlements: round, now });
-    return await answersFor(run, statements, round, missed);
+    const exceptions = await query(run, statement, { settlements: round, now });
+    return await answersFor(run, statements, round, exceptions);
   });
 }
 
@@ -142,16 +145,18 @@ async function inRounds(
   return settlements.map((settlement) => results.get(settlement)!);
 }
 
-/** Answers "applied" for each settlement, except for those that were missed: the database says why. */
+/** Answers "applied" for each settlement, other than the exceptions. The database says why one was missed. */
 async function answersFor(
   run: Run,
   { classify }: Statements,
   settlements: readonly FencedSettlement[],
-  missed: readonly { readonly missedId: string }[],
+  exceptions: readonly SettlementException[],
 ): Promise<Answer[]> {
-  if (missed.length === 0) return settlements.map(() => "applied");
-  const missedIds = new Set(missed.map(({ missedId }) => missedId));
+  if (exceptions.length === 0) return settlements.map(() => "applied");
+  const missedIds = new Set(exceptions.filter(({ isCancelled }) => !isCancelled).map(({ id }) => id));
   const fences = settlements.map(({ fence }) => fence).filter(({ id }) => missedIds.has(id));
-  const answers = new Map((await query(run, classify, { fences })).map(({ id, answer }) => [id, answer]));
+  const classified = fences.length === 0 ? [] : await query(run, classify, { fences });
+  const answers = new Map(classified.map(({ id, answer }) => [id, answer]));
+  for (const { id, isCancelled } of exceptions) if (isCancelled) answers.set(id, "cancelled");
   return settlements.map(({ fence }) => answers.get(fence.id) ?? "applied");
 }

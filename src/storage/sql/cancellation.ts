@@ -15,7 +15,7 @@
 import { realSleep, realTimers } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type ClaimState, START_WINDOW_MS } from "../contract/cancellation.ts";
-import type { Fence } from "../contract/settlement.ts";
+import type { Answer, Fence } from "../contract/settlement.ts";
 
 /** The statuses from which a delivery can be cancelled, as an SQL list. */
 export const CANCELLABLE_STATUSES = "('pending', 'failed', 'dead', 'orphaned')";
@@ -69,6 +69,11 @@ export function cancelReasonOf(table: string, deliveryId: string): string {
     order by request.request_id
     limit 1
   )`;
+}
+
+/** Whether this very write changed the row. */
+export function wasWritten(answer: Answer): boolean {
+  return answer === "applied" || answer === "cancelled";
 }
 
 /** A delivery that some claim holds. */

@@ -8,6 +8,7 @@
  */
 import { WorkFailed } from "../../errors.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
+import { wasWritten } from "../sql/cancellation.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
 import { mayBeOutage } from "../connection/errors.ts";
 import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
@@ -75,7 +76,7 @@ function isSuccess({ settlement }: FencedSettlement): boolean {
 }
 
 function wereApplied(results: readonly Answer[]): boolean {
-  return results.every((result) => result === "applied");
+  return results.every(wasWritten);
 }
 
 /** Runs the receiver's work in a savepoint, keeps or undoes it, and records the outcome under the same lock. */

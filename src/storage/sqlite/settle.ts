@@ -49,18 +49,25 @@ async function settle<Tx>(
   now: Instant | null,
 ): Promise<Answer[]> {
   if (settlements.length === 0) return [];
-  const [unheldRows] = await write(statementsOf(sql, settlements, now));
+  const results = await write(statementsOf(sql, settlements, now));
   for (const { fence } of settlements) leases.ended(fence);
-  const unheldKeys = new Set(sql.unheld.decode(unheldRows!)[0]!.claimKeys);
-  if (unheldKeys.size === 0) return settlements.map(() => "applied");
+  const unheldKeys = new Set(sql.unheld.decode(results[0]!)[0]!.claimKeys);
+  const hasOthers = settlements.some(({ settlement }) => settlement.kind !== "succeeded");
+  const others = hasOthers ? sql.settle.decode(results.at(-1)!) : [];
+  const cancelledIds = new Set(others.filter(({ status }) => status === "cancelled").map(({ id }) => id));
+  const answerIfHeld = ({ fence, settlement }: FencedSettlement): Answer =>
+    settlement.kind !== "cancelled" && cancelledIds.has(fence.id) ? "cancelled" : "applied";
+  if (unheldKeys.size === 0) return settlements.map(answerIfHeld);
 
   const unheld = new Set(settlements.map(fenceOf).filter((fence) => unheldKeys.has(claimKey(fence))));
   const [rows] = await read([sql.classify.bind({ ids: Array.from(unheld, ({ id }) => id) })]);
   const lastClaims = new Map(sql.classify.decode(rows!).map((row) => [row.id, row]));
-  return settlements.map(({ fence }) => unheld.has(fence) ? whyUnheld(fence, lastClaims.get(fence.id)) : "applied");
+  return settlements.map((one) =>
+    unheld.has(one.fence) ? whyUnheld(one.fence, lastClaims.get(one.fence.id)) : answerIfHeld(one)
+  );
 }
 
-/** The first statement returns the claims that are no longer held; the others write. */
+/** The first statement returns the claims that are no longer held. The others write, and `settle` comes last. */
 function statementsOf(sql: Statements, settlements: readonly FencedSettlement[], now: Instant | null): Statement[] {
   const succeeded = settlements.filter(({ settlement }) => settlement.kind === "succeeded");
   const forgotten = succeeded.filter(isForgotten);

@@ -246,7 +246,7 @@ export const mysqlMutants: readonly Mutant[] = [
     ],
     [
       "MySQL: work cannot commit without its acknowledgement",
-      'answer !== "applied"',
+      "!answers.every(wasWritten)",
       "false",
       "work that removes one of its rows",
     ],

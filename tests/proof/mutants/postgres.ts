@@ -272,7 +272,7 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     [
       "Postgres: a batch's work cannot commit without every record",
-      'abortUnless("count(*) = 0")',
+      'abortUnless("count(*) filter (where not exceptions.is_cancelled) = 0")',
       '"count(*)"',
       cases("acknowledgeAll"),
     ],

@@ -73,7 +73,9 @@ export const cancelCases: Cases = {
     await given.fireMany(settlements.length);
     const claimed = await given.claim();
     await cancel(given, claimed.map(({ fence }) => fence.id));
-    for (const [index, settlement] of settlements.entries()) await given.settled(claimed[index]!, settlement);
+    for (const [index, settlement] of settlements.entries()) {
+      assert.equal(await given.settle(claimed[index]!, settlement), "cancelled");
+    }
     assert.deepEqual(
       (await given.rows()).map((
         { status, attempts, completedAt, lastError },

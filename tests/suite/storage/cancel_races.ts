@@ -31,7 +31,7 @@ export const cancelRaceCases: Cases = {
       ]);
       assert.deepEqual(new Set(cancelled.flat()), new Set(ids));
       const answers = await given.storage.settle(all(claimed, released), given.now);
-      assert.ok(answers.every((answer) => answer === "applied"));
+      assert.ok(answers.every((answer) => answer === "cancelled"));
       assert.deepEqual(await statuses(given), { cancelled: 60 });
       await given.database.clear();
     }
@@ -52,7 +52,7 @@ export const cancelRaceCases: Cases = {
           // A row is busy until the cancel commits. A relay repeats a settlement that was answered busy.
           const answer = answers[n] === "busy" ? await given.settle(claimed[n]!, settlement, now) : answers[n];
           const hasSucceeded = answer === "applied" && settlement === succeeded;
-          assert.ok(answer === "applied" || answer === "lost", answer);
+          assert.ok(answer === "applied" || answer === "cancelled" || answer === "lost", answer);
           assert.ok(hasSucceeded || gone.includes(id));
           // A row that stays locked for the whole cancel only gets a request.
           const expected = hasSucceeded ? /succeeded/ : answer === "lost" ? /cancelled/ : /cancelled|dead/;

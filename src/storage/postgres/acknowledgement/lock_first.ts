@@ -82,7 +82,7 @@ export class LockFirst<Tx> implements Strategy<Tx> {
       throw commitError(this.context, recorded.reason);
     }
     if (committed.status === "rejected") throw commitError(this.context, committed.reason);
-    return outcomes.map(() => "applied");
+    return recorded.value;
   }
 
   async rollBackAndRecord(outcomes: readonly FencedSettlement[]): Promise<Answer[]> {

@@ -11,7 +11,7 @@
  * claimed the row, the work never starts. Once the row is locked, claims skip it even after its lease has expired.
  */
 import type { Fence } from "../../contract/settlement.ts";
-import { type Column, type ColumnsOf, flag, integer, nullable, text } from "../../sql/columns.ts";
+import { type Column, type ColumnsOf, flag, integer, json, nullable, text } from "../../sql/columns.ts";
 import type { NoColumns, ParameterSql } from "../../sql/statement.ts";
 import { literal } from "../identifiers.ts";
 import { encodeInstant } from "../timestamps.ts";
@@ -26,7 +26,7 @@ import {
   type Timeouts,
 } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
-import { anyFenceIn, claimsIn, FENCES_BY_CLAIM, recordOutcomes, SETTLEMENTS } from "./settle.ts";
+import { anyFenceIn, claimsIn, EXCEPTION_COLUMNS, FENCES_BY_CLAIM, recordOutcomes, SETTLEMENTS } from "./settle.ts";
 import { type PostgresDefinition, type PostgresStatement, statement } from "./statement.ts";
 
 /** From this size, the planner prefers an index for the ten rows that it expects of a list of ids. */
@@ -229,21 +229,25 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
         select ${abortUnless(`count(*) = ${count}`)} from deleted`,
     }),
 
-    /** Records the mixed outcomes of a batch that this transaction has locked. Aborts it if any is missed. */
+    /**
+     * Records the mixed outcomes of a batch that this transaction has locked. Aborts it if any is missed. Returns the
+     * ids of those that it recorded as cancelled, on request.
+     */
     settleBatch: cachedIfLarge({
       name: "settle_batch",
       parameters: { settlements: SETTLEMENTS, now: parameter.clock },
-      sql: ({ settlements, now }) =>
+      sql: ({ settlements, now }, columns) =>
         recordOutcomes(owed, {
           settlements,
           lock: "for no key update",
           recordedAt: "clock_timestamp()",
           delaysFrom: now,
-          selectFromMissed: abortUnless("count(*) = 0"),
+          selectList: `${columns}, ${abortUnless("count(*) filter (where not exceptions.is_cancelled) = 0")}`,
         }),
+      columns: { cancelledIds: json<string[]>("coalesce(json_agg(exceptions.id::text), '[]')") },
     }),
 
-    /** Records outcomes in an open transaction, and returns the ids that it missed. Waits for the rows' locks. */
+    /** Records outcomes in an open transaction, and returns the exceptions. Waits for the rows' locks. */
     settleWithin: cachedIfLarge({
       name: "settle_within",
       parameters: { settlements: SETTLEMENTS, now: parameter.clock },
@@ -253,9 +257,9 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
           lock: "for no key update",
           recordedAt: "clock_timestamp()",
           delaysFrom: now,
-          selectFromMissed: columns,
+          selectList: columns,
         }),
-      columns: { missedId: text("id") },
+      columns: EXCEPTION_COLUMNS,
     }),
 
     /** Cancels the statement of a hung acknowledgement, if `mayInterrupt` allows it. */

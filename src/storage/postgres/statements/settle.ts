@@ -50,7 +50,7 @@ export function settleStatements(owed: string) {
         from claims
         cross join lateral json_array_elements_text(claims.ids) requested(id)
         where requested.id::bigint not in (select id from archived)`,
-      columns: { missedId: text("requested.id") },
+      columns: { id: text("requested.id") },
     }),
 
     /** Like `succeed`, without the copy to `history`. */
@@ -69,10 +69,10 @@ export function settleStatements(owed: string) {
         from claims
         cross join lateral json_array_elements_text(claims.ids) requested(id)
         where requested.id::bigint not in (select id from deleted)`,
-      columns: { missedId: text("requested.id") },
+      columns: { id: text("requested.id") },
     }),
 
-    /** Records any mix of outcomes, and returns the ids that it missed. Never waits for a lock. */
+    /** Records any mix of outcomes, and returns the exceptions. Never waits for a lock. */
     settle: statement({
       name: "settle",
       parameters: { settlements: SETTLEMENTS, now: parameter.clock },
@@ -82,9 +82,9 @@ export function settleStatements(owed: string) {
           lock: "for no key update skip locked",
           recordedAt: now,
           delaysFrom: now,
-          selectFromMissed: columns,
+          selectList: columns,
         }),
-      columns: { missedId: text("id") },
+      columns: EXCEPTION_COLUMNS,
     }),
 
     /**
@@ -233,14 +233,24 @@ interface OutcomeSql {
   readonly recordedAt: string;
   /** The time from which retry delays count. */
   readonly delaysFrom: string;
-  /** A select list over the `id`s of the settlements that were not recorded. */
-  readonly selectFromMissed: string;
+  /** A select list over `exceptions (id, is_cancelled)`; see `SettlementException`. */
+  readonly selectList: string;
 }
+
+/** A settlement that a statement did not record as it was given. */
+export interface SettlementException {
+  readonly id: string;
+  /** If true, it was recorded as cancelled, on request. Otherwise it was missed. */
+  readonly isCancelled?: boolean;
+}
+
+/** The columns of a `SettlementException`. */
+export const EXCEPTION_COLUMNS = { id: text("exceptions.id"), isCancelled: flag("exceptions.is_cancelled") };
 
 /** The statement that records any mix of outcomes. After a request to cancel, any but a success ends as cancelled. */
 export function recordOutcomes(
   owed: string,
-  { settlements, lock, recordedAt, delaysFrom, selectFromMissed }: OutcomeSql,
+  { settlements, lock, recordedAt, delaysFrom, selectList }: OutcomeSql,
 ): string {
   return `
     with settlements as materialized (
@@ -292,14 +302,16 @@ export function recordOutcomes(
       from locked outcome
       where outcome.status is distinct from 'succeeded'
         and ${equalsByIndex("delivery.id", "outcome.id")}
-      returning delivery.id
+      returning delivery.id, delivery.status = 'cancelled' and outcome.status is distinct from 'cancelled' as is_cancelled
     )
-    select ${selectFromMissed}
+    select ${selectList}
     from (
-      select id from settlements
+      select id, false as is_cancelled from settlements
       except
-      (select id from deleted union all select id from updated)
-    ) missed`;
+      (select id, false from deleted union all select id, false from updated)
+      union all
+      select id, true from updated where is_cancelled
+    ) exceptions`;
 }
 
 /** Fences as one JSON record per claim. Rows that were claimed together differ only by id, so this is compact. */

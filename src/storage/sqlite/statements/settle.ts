@@ -132,7 +132,7 @@ export function settleStatements({ deliveries, cancellations, owedIndex }: Table
      */
     settle: statement({
       parameters: { outcomes: OUTCOMES, now: parameter.clock },
-      sql: ({ outcomes, now }) => {
+      sql: ({ outcomes, now }, columns) => {
         const outcome = OUTCOMES.fieldsOf("listed.value");
         const cancelReason = cancelReasonOf(cancellations, "delivery.id");
         return `
@@ -146,8 +146,10 @@ export function settleStatements({ deliveries, cancellations, owedIndex }: Table
             last_error = coalesce(${cancelReason}, ${outcome.error}, last_error),
             leased_until = null
           from json_each(${outcomes}) listed
-          where ${isHeldByClaim("delivery", outcome)}`;
+          where ${isHeldByClaim("delivery", outcome)}
+          returning ${columns}`;
       },
+      columns: { id: text("cast(id as text)"), status: text("status") },
     }),
 
     /** Reads the last claim of each row, from which the caller can tell why its own claim was `unheld`. */
