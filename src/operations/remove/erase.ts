@@ -54,8 +54,8 @@ const SELECTORS = ["eventIds", "key", "actor"] as const;
  * not succeed, which unblocks their ordered keys. An erased event cannot be replayed, and is pruned after the default
  * retention. This cannot be undone, and is safe to repeat.
  *
- * A claimed delivery finishes its attempt and is never retried. It counts as `running` until maintenance,
- * `pruneEvents` or another call erases it. Scans the events table, unless `eventIds` is given.
+ * A running attempt may finish, but no other starts once the call has returned. A claimed delivery counts as `running`
+ * until maintenance, `pruneEvents` or another call erases it. Scans the events table, unless `eventIds` is given.
  *
  * A backfill skips erased events. If you have deleted an event by hand, erasing it by its id clears its deliveries'
  * errors.

@@ -1,10 +1,13 @@
 import { createHash } from "node:crypto";
 import type { Core } from "../../core.ts";
 import type { MessageReference, StorageErasure } from "../../storage/contract/erasure.ts";
-import { ERASED_TEXT, type ErasureState } from "../../storage/contract/erased.ts";
+import { ERASED_REASON, ERASED_TEXT, type ErasureState } from "../../storage/contract/erased.ts";
 import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, batchesOf, pagesOf } from "../shared/filters.ts";
 import type { PreviewScope } from "../shared/preview.ts";
+
+/** Bounds memory use. The next run finds any others. */
+const MAX_CLAIMED = 100_000;
 
 /** The part of an outbox that an erasure uses. A consumer has no relay to wake. */
 export type ErasureHost = Pick<Core, "storage" | "clock"> & Partial<Pick<Core, "wake">>;
@@ -141,7 +144,11 @@ export class ErasureRun {
     totals.cancelled += cancelled;
     if (cancelled > 0) this.#host.wake?.();
     const locked = await this.eraseMessagesOf(ids);
-    return (await this.#withoutRunning(ids)).filter((id) => !locked.has(id));
+    const complete = await this.#withoutRunning(ids);
+    if (complete.length < ids.length) await this.#cancelClaimed(ids);
+    // The reason of a request to cancel may name the person.
+    await this.#host.storage.operations.pruneCancellations();
+    return complete.filter((id) => !locked.has(id));
   }
 
   /** Erases the messages that have these ids. Returns the ids of those that are locked. */
@@ -162,6 +169,14 @@ export class ErasureRun {
     if (this.#options.dryRun || consumers.length === 0) return;
     await erasure.eraseRanks(key, consumers);
     this.totals.running += (await erasure.findRanks(key)).filter((consumer) => consumers.includes(consumer)).length;
+  }
+
+  /** A worker holds the payload of a delivery that it has claimed ahead, and would still pass it to the handler. */
+  async #cancelClaimed(eventIds: readonly string[]): Promise<void> {
+    const { storage: { operations }, clock } = this.#host;
+    if ((await this.#erasure.count(eventIds, clock.now())).running === 0) return;
+    const claimedIds = await operations.cancellable({ eventIds, limit: MAX_CLAIMED }, clock.now());
+    for (const batch of batchesOf(claimedIds)) await operations.cancel(batch, ERASED_REASON, clock.now());
   }
 
   /** Adds events to the selection, and returns those that are new to it. */

@@ -3,6 +3,7 @@ import {
   cancelDeliveries,
   deliverPending,
   deliverTask,
+  erase,
   event,
   NotYet,
   type Outbox,
@@ -87,8 +88,11 @@ export const cancelClaimedCases: Cases = {
       `a running attempt that ${ending} ends as cancelled`,
       async (given: Given) => {
         const gate = new FirstCallGate();
+        const failures: unknown[] = [];
         const outbox = given.outbox([
-          onOrder("mail", (order) => gate.handler(order).then(() => Promise.reject(error()))),
+          onOrder("mail", (order) => gate.handler(order).then(() => Promise.reject(error())), {
+            onFailure: (failure) => void failures.push(failure),
+          }),
         ]);
         await given.fire(outbox, order());
         const pass = deliverPending(outbox);
@@ -98,7 +102,7 @@ export const cancelClaimedCases: Cases = {
         assert.deepEqual(await cancelDeliveries(outbox, { ...mail, dryRun: true }), { cancelled: 0 });
         assert.deepEqual(await cancelDeliveries(outbox, mail), { cancelled: 0 });
         gate.open();
-        await pass;
+        assert.deepEqual([await pass, failures, given.logs.problems()], [{ cancelled: 1 }, [], []]);
         const row = await given.row();
         assert.deepEqual([row.status, row.lastError], ["cancelled", reason]);
         assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), {});
@@ -137,8 +141,48 @@ export const cancelClaimedCases: Cases = {
     await gate.started;
     assert.deepEqual(await outbox.transaction((tx) => cancelDeliveries(tx, mail)), { cancelled: 1 });
     gate.open();
-    await pass;
+    assert.deepEqual(await pass, { cancelled: 1 });
     assert.deepEqual([await given.outcomes(), await given.notes()], [["mail cancelled 1"], []]);
+  },
+
+  "a batch commits its work although it fails a delivery that was cancelled meanwhile": async (given) => {
+    const gate = new FirstCallGate();
+    const outbox = given.outbox([receiver(OrderPlaced, "mail", async (orders, ctx) => {
+      await gate.handler(orders[0]!);
+      await given.note((await ctx.transaction()).client, "sent");
+      ctx.fail(0, new PermanentFailure("410"));
+    }, { batch: {} })]);
+    const [firstId] = await given.fire(outbox, order(1), order(2));
+    const pass = deliverPending(outbox);
+    await gate.started;
+    await cancelDeliveries(outbox, { eventIds: [firstId!], reason });
+    gate.open();
+    assert.deepEqual(await pass, { cancelled: 1, succeeded: 1 });
+    assert.deepEqual(await given.outcomes(), ["mail cancelled 1", "mail succeeded 1"]);
+    assert.deepEqual([await given.notes(), given.logs.problems()], [["sent"], []]);
+  },
+
+  "an erased delivery that is claimed ahead does not start": async (given) => {
+    const gate = new FirstCallGate();
+    const outbox = given.outbox([onOrder("mail", gate.handler)]);
+    const { pass, second: { eventIds } } = await claimAhead(given, outbox, gate);
+    assert.equal((await erase(outbox, { eventIds })).running, 1);
+    gate.open();
+    await pass;
+    assert.deepEqual([gate.calls, await given.outcomes()], [[1], ["mail succeeded 1", "mail cancelled 0"]]);
+    assert.equal((await erase(outbox, { eventIds })).running, 0);
+  },
+
+  "an erasure removes the reason of a request to cancel": async (given) => {
+    const gate = new FirstCallGate();
+    const outbox = given.outbox([onOrder("mail", gate.handler)]);
+    const { pass, second } = await claimAhead(given, outbox, gate);
+    await cancelDeliveries(outbox, second);
+    gate.open();
+    await pass;
+    assert.equal(await requestCount(given), 1);
+    await erase(outbox, { eventIds: second.eventIds });
+    assert.equal(await requestCount(given), 0);
   },
 
   "a delivery that is claimed ahead does not start": async (given) => {

@@ -235,7 +235,7 @@ export const eraseCases: Cases = {
       await change(outbox, "zoe", 2);
       assert.deepEqual(await deliverPending(outbox), {});
     });
-    assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), { cancelled: 1, succeeded: 1 });
+    await deliverPending(outbox);
     assert.deepEqual(seen, [1, 2]);
     assert.deepEqual(await given.outcomes(), ["crm cancelled 1", "crm succeeded 1"]);
     assert.equal((await showEvent(outbox, id))!.key, null);
@@ -243,7 +243,7 @@ export const eraseCases: Cases = {
     assert.deepEqual(await tracesOf(given, "zoe"), []);
   },
 
-  "a relay erases a delivery that died after the erasure": async (given) => {
+  "a relay erases a delivery whose last attempt failed after the erasure": async (given) => {
     const checkpoint = new Checkpoint();
     const outbox = given.outbox([
       receiver(Changed, "crm", (user) => checkpoint.wait().then(() => bounce(user)), { ordered: true, maxAttempts: 1 }),
@@ -251,7 +251,7 @@ export const eraseCases: Cases = {
     await change(outbox, "zoe");
     await checkpoint.during(deliverPending(outbox), () => erase(outbox, { actor: "user:zoe" }));
     assert.deepEqual(await requeueDead(outbox), { requeued: 0 });
-    assert.deepEqual(await given.outcomes(), ["crm dead 1"]);
+    assert.deepEqual(await given.outcomes(), ["crm cancelled 1"]);
     await using _relay = await given.relay(outbox);
     await waitFor(async () => (await tracesOf(given, "zoe")).length === 0, { what: "the erasure to finish" });
     assert.deepEqual(await given.outcomes(), ["crm cancelled 1"]);

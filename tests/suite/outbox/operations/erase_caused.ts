@@ -82,9 +82,7 @@ function failingAt(given: Given, call: number): Outbox {
     get: (target, name: keyof StorageErasure) => (...args: unknown[]) =>
       --call === 0 ? Promise.reject(new Error("killed")) : Reflect.apply(target[name]!, target, args),
   });
-  return given.outbox([], {
-    storage: given.changed({ operations: Object.create(operations, { erasure: { value: erasure } }) }),
-  });
+  return given.outbox([], { storage: withErasure(given, erasure) });
 }
 
 /** Interrupts an erasure at each of its storage calls in turn, and repeats it. */
