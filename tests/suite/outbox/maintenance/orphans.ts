@@ -12,6 +12,8 @@ import {
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
+import { aboutTime } from "../timing.ts";
+import { untilIdle } from "../../../support/virtual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
@@ -131,7 +133,7 @@ export const orphanCases: Cases = {
     assert.deepEqual(steps, [1, 2]);
   },
 
-  "a relay that was cut off does not overtake its key's orphans": async (given) => {
+  "a relay that was cut off does not overtake its key's orphans": aboutTime(async (given) => {
     const steps: number[] = [];
     const track = receiver(Moved, "track", ({ step }) => void steps.push(step), { ordered: true });
     let connection = Promise.resolve();
@@ -142,19 +144,19 @@ export const orphanCases: Cases = {
       },
     });
     const { outbox, clock } = clocked(given, [track], { storage, settings: { wake: "poll" } });
-    await deliverPending(outbox);
-    await backgroundWork(outbox);
+    await using _relay = await given.relay(outbox);
+    await untilIdle();
     const web = given.outbox([track]);
     await given.fire(web, Moved({ step: 1 }));
     await orphanAll(given, web, 1);
     await given.fire(web, Moved({ step: 2 }));
-    clock.advance({ hours: 1 });
-    // Slow enough for a claim to come first, unless it waits.
-    connection = takeTime(50);
-    await using _relay = await given.relay(outbox);
+    const reconnected = Promise.withResolvers<void>();
+    connection = reconnected.promise;
+    await clock.step({ hours: 2 });
+    reconnected.resolve();
     await waitFor(() => steps.length === 2, { what: "the deliveries" });
     assert.deepEqual(steps, [1, 2]);
-  },
+  }),
 
   "a reopened orphan keeps its attempts, due time and place in the queue": async (given) => {
     const mail = failing("mail", { due: { minutes: 1 } });
