@@ -31,6 +31,7 @@ const needed: Readonly<Record<string, readonly string[]>> = {
   receivers: ["select", "insert", "update", "delete"],
   receiver_successes: ["select", "insert", "update"],
   declarations: ["select"],
+  cancellations: ["select", "delete"],
 };
 
 /** A migrated schema, and a role that may do there what it is granted. */

@@ -135,7 +135,7 @@ export function nestedTransactionCases(open: (cleanup: AsyncDisposableStack) => 
     });
     await using receiving: Outbox = createOutbox({ storage, receivers: [book] });
     await receiving.transaction((tx) => fire(tx, Placed({ id: 1 })));
-    const delivering = deliverPending(receiving);
+    const delivering = deliverPending(receiving, { limit: 1 });
     await passingLockChecks(delivering);
     assert.deepEqual(await delivering, { failed: 1 });
     assert.match((await storage.findDeliveries({}))[0]!.lastError!, LOCK_DEADLOCK);

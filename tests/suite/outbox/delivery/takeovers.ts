@@ -87,10 +87,11 @@ function keepsFailure(
       await fail(given, client);
     };
     const policy = { lease: { milliseconds: LEASE_MS }, maxAttempts: 1, onFailure: () => void reports++, ...options };
-    const outbox = given.outbox([isBatch ? onOrders(handler, policy) : onOrder("stock", handler, policy)], {
+    const stock = isBatch ? onOrders(handler, policy) : onKeyedOrder("stock", handler, policy);
+    const outbox = given.outbox([stock], {
       storage: given.changed({ acknowledge, acknowledgeAll, settle, renew }),
     });
-    const orders = isBatch ? [order(1), order(2)] : [order()];
+    const orders = isBatch ? [order(1), order(2)] : [keyedOrder()];
     await given.fire(outbox, ...orders);
     await deliverPending(outbox);
     assert.deepEqual(await finishClaim!(), []);
