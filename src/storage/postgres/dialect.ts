@@ -194,7 +194,8 @@ export function postgresDialect(owed: string): Dialect {
     owedOfKey: (receiverKey, key) =>
       sql`${deliveries} delivery
         where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
-    // With a plain bound on the id, the planner could scan the primary key up to it.
+    // With a plain bound on the id, the planner could scan the primary key up to it. Without the order and with stale
+    // statistics, it would read all of the target's deliveries for each key.
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
         cross join lateral (
@@ -206,6 +207,7 @@ export function postgresDialect(owed: string): Dialect {
             and of_key.target_digest = decode(${digest}, 'hex')
             and of_key.order_key >= listed.key
             and (of_key.order_key, of_key.id) <= (listed.key, ${lastId}::bigint)
+          order by of_key.order_key, of_key.id
           offset 0
         ) delivery
         where true`,
