@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { decodePayload } from "../declaration/stored_payload.ts";
-import type { Receiver } from "../declaration/receiver.ts";
+import { isIntake, type Receiver } from "../declaration/receiver.ts";
 import type { EventRecord, NewDelivery } from "../storage/contract/records.ts";
 import { isolate } from "../util/async_context.ts";
 import type { Instant } from "../util/instant.ts";
@@ -37,7 +37,8 @@ export async function deliveriesOfStored(
   let targets: Iterable<string> = given ?? [""];
   const definition = core.registry.events.get(event.name);
   const callsBack = callsDue || (given === undefined && policy.targets !== undefined);
-  const lacksKey = policy.ordered && event.key === null && definition?.key !== undefined;
+  // The intake is the one to validate its events, so their payloads may not decode.
+  const lacksKey = policy.ordered && !isIntake(receiver) && event.key === null && definition?.key !== undefined;
   // Decode only if `due`, `targets` or `key` needs the payload. Otherwise a decoding error surfaces at delivery.
   const decoded = callsBack || lacksKey
     ? await isolate(decodePayload, definition!, event.payload, event.version)
