@@ -31,6 +31,11 @@ export function needsEveryKey(receiver: Receiver): boolean {
   return receiver.policy.ordered && receiver.policy.publishes === undefined && eventsNamedBy(receiver).length > 0;
 }
 
+/** Whether an event's declaration derives a key, and one of its receivers is ordered by it. */
+export function ordersByDeclaredKey({ events, receiversOf }: Registry, eventName: string): boolean {
+  return events.get(eventName)?.key !== undefined && receiversOf(eventName).some(({ policy }) => policy.ordered);
+}
+
 /** Such a publisher is ordered by default, in case any event has a key. */
 function publishesAll(receiver: Receiver): boolean {
   return receiver.policy.publishes !== undefined && listensToAll(receiver);

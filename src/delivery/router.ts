@@ -2,14 +2,17 @@
  * The receiver that routes the events of plain producers; see `storage/contract/routing.ts`. Every outbox that lists a
  * receiver has it, but it is not among those that are listed.
  */
+import type { Core } from "../core.ts";
 import type { BatchContext } from "../declaration/batch.ts";
 import { anyEvent } from "../declaration/event.ts";
+import { ordersByDeclaredKey } from "../declaration/ordering_keys.ts";
 import { declareReceiver, type Receiver } from "../declaration/receiver.ts";
 import { policyOf } from "../declaration/receiver_policy.ts";
 import { registerAfterCommit } from "../firing/fire_into.ts";
-import type { Prepared } from "../firing/prepare.ts";
+import { keyOf, type Prepared } from "../firing/prepare.ts";
 import { countedFrom } from "../firing/stored_deliveries.ts";
 import type { TxScope } from "../firing/transaction.ts";
+import type { EventRecord } from "../storage/contract/records.ts";
 import { ROUTER_BATCH_SIZE, ROUTER_KEY } from "../storage/contract/routing.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
 
@@ -29,7 +32,14 @@ export function declareRouter(): Receiver {
 function route(payloads: readonly unknown[], ctx: unknown): Promise<void> {
   return routeBatch(ctx as BatchContext, {
     prepare: ({ core }, { event }, index): Prepared => ({
-      row: { ...event, dedupeKey: null, suppressedReason: null, retentionSeconds: null, deleteWhen: null },
+      row: {
+        ...event,
+        key: orderingKeyOf(core, event, payloads[index]),
+        dedupeKey: null,
+        suppressedReason: null,
+        retentionSeconds: null,
+        deleteWhen: null,
+      },
       decoded: payloads[index],
       receivers: core.registry.receiversOf(event.name),
       isOwed: false,
@@ -38,6 +48,11 @@ function route(payloads: readonly unknown[], ctx: unknown): Promise<void> {
     // The next claim decides, because a receiver may want a dead event to block its key.
     letsKeyContinue: () => false,
   });
+}
+
+/** A producer of an older release may not declare the key yet. As in a backfill, the event's row then keeps none. */
+function orderingKeyOf({ registry }: Core, { name, key }: EventRecord, decoded: unknown): string | null {
+  return key ?? (ordersByDeclaredKey(registry, name) ? keyOf(registry.events.get(name)!, decoded) : null);
 }
 
 async function store(scope: TxScope, routed: readonly Routed<Prepared>[]): Promise<void> {

@@ -88,19 +88,19 @@ function acceptBatch(payloads: readonly IntakePayload[], ctx: unknown): Promise<
 }
 
 /**
- * Events without a key from SQL are accepted in any order, even if their declaration gives them one afterwards. Nothing
- * can add the key later, so an event that an operator has requeued is accepted as it is.
+ * Refuses an event that gets a key neither from SQL nor from its declaration. Nothing can add one to the stored event,
+ * so it is accepted as it is once an operator has requeued it.
  *
  * @throws {PermanentFailure} for such an event if one of its receivers is ordered
  */
 function requireKeyIfOrdered({ core, event, dueAt, occurredAt }: DurableContext): void {
   const isRequeued = dueAt > occurredAt;
-  if (event.key !== null || isRequeued) return;
+  if (event.key !== null || core.registry.events.get(event.name)!.key !== undefined || isRequeued) return;
   const ordered = core.registry.receiversOf(event.name).find(needsEveryKey);
   if (ordered === undefined) return;
   throw new PermanentFailure(
     `Cannot accept event "${event.name}": receiver "${ordered.key}" is ordered, but SQL passed no key; pass key => ..., ` +
-      "and requeue this delivery to accept it out of order",
+      "or give event() the option key, and requeue this delivery to accept it out of order",
   );
 }
 

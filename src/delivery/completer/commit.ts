@@ -8,6 +8,7 @@ import { DatabaseUnreachable, NoLongerNeeded, WorkFailed } from "../../errors.ts
 import type { TxScope } from "../../firing/transaction.ts";
 import { isControlError, isThrown } from "../../retry/control_errors.ts";
 import { successSettlement } from "../../retry/decide_settlement.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { decideWithReruns } from "../../retry/reruns.ts";
 import type { Answer, Settlement } from "../../storage/contract/settlement.ts";
 import { blameOf } from "../../storage/connection/errors.ts";
@@ -56,7 +57,12 @@ export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Pr
 /** Applies the retry policy to the attempt's outcome. */
 function decide(core: Core, attempt: Attempt): void {
   // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
-  if (hasSucceeded(attempt)) return void (attempt.settlement = successSettlement(core.settings));
+  if (hasSucceeded(attempt)) {
+    // A cancellation with an older snapshot learns of the routing from the router's success; see `isRoutedUnseen`.
+    const isRouting = attempt.delivery.receiverKey === ROUTER_KEY;
+    attempt.settlement = successSettlement(isRouting ? { keepSettled: true } : core.settings);
+    return;
+  }
   excuseFailure(core, attempt);
   const context = retryContextOf(core, attempt);
   let settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, context);

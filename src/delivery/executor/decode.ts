@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
 import { PayloadUndecodable } from "../../declaration/codec.ts";
+import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
 import { decodePayload } from "../../declaration/stored_payload.ts";
 import { isIntake, readsWhenFired, type Receiver } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
@@ -66,10 +67,14 @@ function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown
   const definition = core.registry.events.get(event.name)!;
   const { publishes } = receiver.policy;
   // Each delivery that the router adds decodes for itself.
-  if (receiver === core.registry.router && !core.registry.receiversOf(event.name).some(readsWhenFired)) return;
+  if (receiver === core.registry.router && !isReadToRoute(core, event)) return;
   // A publisher sends the stored text, so it decodes only to make other versions.
   if (publishes) return publishes.convert?.(event, definition, core.settings.payload);
   return decodePayload(definition, event.payload, event.version);
+}
+
+function isReadToRoute({ registry }: Core, { name, key }: EventRecord): boolean {
+  return registry.receiversOf(name).some(readsWhenFired) || (key === null && ordersByDeclaredKey(registry, name));
 }
 
 /** A schema or an upgrade that throws has not judged the payload, so only a refusal waits for another release. */

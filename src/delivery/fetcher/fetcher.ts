@@ -18,6 +18,7 @@ import type { ClaimCursors } from "./claim_cursors.ts";
 import { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
 import { claimHeads, orderedReceiversOf } from "./ordered_claims.ts";
+import { withKeylessInOrder } from "./keyless_claims.ts";
 import { RoutingClaims } from "./routing_claims.ts";
 import { TargetClaims, type TargetClaimsDependencies } from "./target_claims.ts";
 import { withoutForeignReceivers } from "./foreign_receivers.ts";
@@ -205,7 +206,14 @@ export class Fetcher {
       );
       for (const key of keys) this.#notified.delete(key);
       const claim = { ...request, cursor, exhaustive, lookup: this.#heads, expectsRows };
-      return await claimHeads(this.#core, keys, claim, within);
+      const heads = await claimHeads(this.#core, keys, claim, within);
+      if (!keys.includes(INTAKE_KEY)) return heads;
+      return await withKeylessInOrder(this.#core, heads, {
+        now: request.now,
+        within,
+        claimByIds: (deliveryIds) => this.#claimOnly([INTAKE_KEY], { deliveryIds }),
+        release: (rows) => this.tryRelease(rows),
+      });
     }
     const receivers = this.#receivers(keys, cursors?.positions);
     const rows = await this.#core.storage.claim({ ...request, receivers }, within);

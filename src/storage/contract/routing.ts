@@ -52,7 +52,7 @@ export interface UnroutedEvent {
 /** How many events are routed in one transaction. */
 export const ROUTER_BATCH_SIZE = 100;
 
-/** A delivery to the router that is owed, or dead. */
+/** A delivery to the router or the SQL intake that is owed, or dead. */
 export interface UnroutedDelivery {
   readonly id: string;
   /** The event's key, or null. */
@@ -84,6 +84,8 @@ export interface StorageRouting {
   ofKeys(search: UnroutedSearch, keys: readonly string[], lastId: string): Promise<UnroutedDelivery[]>;
   /** Returns the dead deliveries of these keys, in any order. */
   deadOfKeys(search: UnroutedSearch, keys: readonly string[]): Promise<UnroutedDelivery[]>;
+  /** Returns the oldest deliveries to the SQL intake whose events have no key, unless they have been put off. */
+  keylessFromSql(search: UnroutedSearch, limit: number): Promise<UnroutedDelivery[]>;
   /** Returns when each of these events was written, by its id. */
   firedAt(eventIds: readonly string[], within: StorageTransaction): Promise<Map<string, Instant>>;
   /** Returns the matching events whose delivery to the router or the SQL intake is owed or dead, oldest first. */

@@ -83,6 +83,21 @@ export function routingOn(runner: Runner): StorageRouting {
         columns: unroutedColumns("delivery", "false"),
       }),
 
+    keylessFromSql: (search, limit) =>
+      new Reader(runner, WHAT, "relay", search.within).rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.owed}
+              and delivery.receiver_key = ${INTAKE_KEY}
+              and delivery.available_at = delivery.owed_since
+              and ${eventColumnOf(db, "delivery", "key")} is null
+              and ${db.isOneOf(eventColumnOf(db, "delivery", "name"), search.eventNames)}
+            order by ${db.queueAt("delivery")}, delivery.id
+            limit ${raw(String(limit))}`,
+        columns: unroutedColumns("delivery", isClaimable(search)),
+      }),
+
     async firedAt(eventIds, within) {
       const rows = await new Reader(runner, WHAT, "work", within).rows({
         sql: (columns) => sql`select ${columns} from ${db.events(ALL_EVENTS, eventIds)}`,
@@ -173,7 +188,7 @@ export function hasUnroutedEvents(db: Dialect): Sql {
   ) is not null`;
 }
 
-function unroutedColumns(row: string, isClaimable: string): ColumnsOf<UnroutedDelivery> {
+function unroutedColumns(row: string, isClaimable: string | Sql): ColumnsOf<UnroutedDelivery> {
   return {
     id: text(`${row}.id`),
     orderKey: nullable(text(`${row}.order_key`)),

@@ -365,6 +365,14 @@ export const postgresMutants: readonly Mutant[] = [
     ],
     ["Postgres: a follower is locked", "for no key update skip locked", "", "is locked"],
   ]),
+  ...mutantsOf("src/delivery/fetcher/keyless_claims.ts", INTAKE_BATCHES, [
+    [
+      "Postgres: an event without a key waits for its turn",
+      "if (row === undefined) break;",
+      "if (row === undefined) continue;",
+      "a claim has skipped",
+    ],
+  ]),
   ...mutantsOf("src/delivery/routing_batch.ts", INTAKE_BATCHES, [
     ["Postgres: a follower waits for its predecessor", "!ended.has(predecessorId)", "false", "is retried"],
   ]),

@@ -165,3 +165,41 @@ describe("events from SQL that share a key", () => {
     assert.deepEqual(byKey(await shop.accepted()), byKey(valid));
   });
 });
+
+describe("events from SQL whose key only their declaration gives", () => {
+  /** Fires the steps from `first` to `last`. Step 0 is invalid. */
+  async function openKeyless(last: number, first = 1) {
+    const heard: number[] = [];
+    const Stepped = event("stepped", { schema: z.int().positive(), key: () => "one" });
+    const see = receiver(Stepped, "see", (step) => void heard.push(step), { ordered: true });
+    const shop = await openShop([see]);
+    const { sql, schema } = shop;
+    await sql.unsafe(`select ${schema}.fire('stepped', to_json(n)) from generate_series(${first}, ${last}) n`);
+    return { ...shop, heard, another: () => shop.outboxWith([sqlIntake(), see]) };
+  }
+
+  it("keep their order across batches and relays", async () => {
+    await using shop = await openKeyless(300);
+    await using _first = await startRelay(shop.outbox, { batchSize: 50 });
+    await using _second = await startRelay(shop.another(), { batchSize: 50 });
+    await waitFor(() => shop.heard.length === 300, { what: "all events" });
+    assert.deepEqual(shop.heard, range(1, 300));
+  });
+
+  it("wait for an earlier one that a claim has skipped", async () => {
+    await using shop = await openKeyless(3);
+    const deliveries = `${shop.schema}.deliveries`;
+    await shop.sql.begin(async (tx) => {
+      await tx.unsafe(`select from ${deliveries} where id = (select min(id) from ${deliveries}) for update`);
+      assert.deepEqual(await deliverPending(shop.outbox), {});
+    });
+    await deliverPending(shop.outbox);
+    assert.deepEqual(shop.heard, [1, 2, 3]);
+  });
+
+  it("do not wait for an invalid one, which has no key", async () => {
+    await using shop = await openKeyless(3, 0);
+    await deliverPending(shop.outbox);
+    assert.deepEqual(shop.heard, [1, 2, 3]);
+  });
+});

@@ -295,8 +295,8 @@ describe("sqlIntake", () => {
   });
 
   it("refuses an event that has no key if one of its receivers is ordered, until it is requeued", async () => {
-    await using shop = await openShop([receiver(Changed, "see", idle, { ordered: true })]);
-    await shop.fireSql(changed({ id: 1 }));
+    await using shop = await openShop([receiver(event("noted"), "see", idle, { ordered: true })]);
+    await shop.fireSql(`'noted', 'null'`);
     assert.deepEqual(await deliverPending(shop.outbox), { dead: 1 });
     const [refused] = await shop.outbox.storage.findDeliveries({});
     assert.match(refused!.lastError!, /receiver "see" is ordered.*pass key =>/);

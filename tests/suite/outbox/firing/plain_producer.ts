@@ -128,6 +128,19 @@ export const plainProducerCases: Cases = {
     assert.deepEqual(heard, { a: steps.filter((step) => step % 10), b: steps.filter((step) => step % 10 === 0) });
   },
 
+  "routing derives the key of an event whose producer does not declare one yet": async (given) => {
+    const heard: number[] = [];
+    const ledger = receiver(Changed, "ledger", ({ step }, ctx) => {
+      if (step === 1 && ctx.attempt === 1) throw new Error("no luck");
+      heard.push(step);
+    }, { ordered: true });
+    const Keyless = event<Step>("accounts.changed");
+    const producer = producerOf(given, { events: [Keyless] });
+    await given.fire(producer, ...upTo(3).map((step) => Keyless({ account: step < 3 ? "a" : "b", step })));
+    await drainOutbox(given.outbox([ledger]));
+    assert.deepEqual(heard, [3, 1, 2]);
+  },
+
   "an event is not routed while another relay holds an earlier one of its key": async (given) => {
     const heard: number[] = [];
     const ledger = receiver(Changed, "ledger", ({ step }) => void heard.push(step), { ordered: true });
@@ -335,7 +348,11 @@ export const plainProducerCases: Cases = {
   "a cancellation fails if its snapshot hides the deliveries of an event that was routed since": async (given) => {
     if (given.oneWriter || given.database.second === undefined) return;
     const { begin, execute, table, second } = given.database;
-    const worker = given.outbox([receiver(Changed, "reminder", () => {}, { due: { days: 1 } })], { storage: second });
+    const worker = given.outbox([receiver(Changed, "reminder", () => {}, { due: { days: 1 } })], {
+      storage: second,
+      // The router's success is the evidence, so it must be kept even then.
+      settings: { keepSettled: false },
+    });
     const producer = producerOf(given);
     await given.fire(producer, Changed({ account: "a", step: 1 }));
     const cancelling = begin(async (client) => {
