@@ -30,10 +30,8 @@ it("reads only the wanted keys of a backlog of unrouted events, although the tab
     };
     const before = await rowsRead();
     const search = { eventNames: ["changed"], ignoreBackoff: false, now: undefined, within };
-    assert.equal(
-      (await coreOf(producer).storage.routing.ofKeys(search, ["key-1", "key-2"], String(BACKLOG))).length,
-      2,
-    );
+    const { routing } = coreOf(producer, "route").storage;
+    assert.equal((await routing.ofKeys(search, ["key-1", "key-2"], String(BACKLOG))).length, 2);
     assert.equal(await rowsRead() - before, 2);
   });
 });
