@@ -1,5 +1,6 @@
 /** Searches a database for data that does not belong to one application. */
 import type { ForeignData, OwnNames } from "../contract/foreign_data.ts";
+import { ROUTER_KEY } from "../contract/routing.ts";
 import { text } from "./columns.ts";
 import type { Dialect, Table } from "./dialect.ts";
 import { Reader } from "./reader.ts";
@@ -55,7 +56,8 @@ function namesIn(
   if (column === "app") return { kind: "application", own: [own.app] };
   // The other tables with this column also keep bookkeeping rows under keys of their own.
   if (column === "receiver_key" && ["deliveries", "history", "receivers"].includes(table)) {
-    return { kind: "receiver", own: own.receivers };
+    // Every application has the router, so only its events tell whose they are.
+    return { kind: "receiver", own: [...own.receivers, ROUTER_KEY] };
   }
   if (column === "consumer") return { kind: "consumer", own: [] };
   return table === "events" && column === "name" ? { kind: "event", own: own.events } : undefined;
