@@ -194,13 +194,15 @@ export function postgresDialect(owed: string): Dialect {
     owedOfKey: (receiverKey, key) =>
       sql`${deliveries} delivery
         where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
-    // With a plain bound on the id, the planner could scan the primary key up to it. Without the order and with stale
-    // statistics, it would read all of the target's deliveries for each key.
+    // With a plain bound on the id, the planner could scan the primary key up to it. With stale statistics, it would
+    // read all of the target's deliveries for each key, unless that plan needs a sort. It takes `one_row` for 100 rows,
+    // which makes that sort look costly enough.
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
         cross join lateral (
           select of_key.*, of_key.xmax
           from ${deliveries} of_key
+          cross join json_array_elements('[0]') one_row
           where of_key.receiver_key collate "C" = ${receiverKey}
             and of_key.completed_at is null
             and of_key.target_digest is not null

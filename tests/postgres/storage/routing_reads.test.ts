@@ -6,13 +6,15 @@ import { coreOf } from "../../../src/core.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 
-const BACKLOG = 1500;
+const BACKLOG = 2000;
+/** Long keys make their index deeper than the target's queue, and so less attractive to the planner. */
+const keyOf = (id: number): string => `${"k".repeat(200)}-${id}`;
 
 it("reads only the wanted keys of a backlog of unrouted events, although the table has no statistics", async () => {
   await using database = await freshSchema(postgresUrls().at(-1)!.url);
   const { sql, schema } = database;
   const storage = postgresStorage(sql, { schema });
-  const Changed = event<number>("changed", { key: (id) => `key-${id}` });
+  const Changed = event<number>("changed", { key: keyOf });
   await using producer = createOutbox({ storage, receivers: [], events: [Changed] });
   await storage.migrate();
   await sql.unsafe(`alter table ${schema}.deliveries set (autovacuum_enabled = off)`);
@@ -31,7 +33,7 @@ it("reads only the wanted keys of a backlog of unrouted events, although the tab
     const before = await rowsRead();
     const search = { eventNames: ["changed"], ignoreBackoff: false, now: undefined, within };
     const { routing } = coreOf(producer, "route").storage;
-    assert.equal((await routing.ofKeys(search, ["key-1", "key-2"], String(BACKLOG))).length, 2);
+    assert.equal((await routing.ofKeys(search, [keyOf(1), keyOf(2)], String(BACKLOG))).length, 2);
     assert.equal(await rowsRead() - before, 2);
   });
 });
