@@ -198,7 +198,7 @@ async function openFunction(
   // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
   if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {
     await checkSettings([outbox], isOffline);
-    return ownApp(outbox, name, configured?.migratesItself);
+    return ownApp(outbox, name);
   }
   if (configured === undefined && !usesShopFile && (isMigration || !isOffline)) {
     await outbox.close();
@@ -255,7 +255,7 @@ function choose(names: readonly string[], app: string, needsOne: boolean): reado
 }
 
 /** Uses getters because a libSQL storage knows its address only after connecting. */
-function ownApp(outbox: Outbox, name: string, migratesItself = false): App {
+function ownApp(outbox: Outbox, name: string): App {
   const outboxName = nameOf(outbox);
   return {
     outbox,
@@ -267,7 +267,7 @@ function ownApp(outbox: Outbox, name: string, migratesItself = false): App {
     get label() {
       return labelOf(this.database, outbox);
     },
-    migratesItself,
+    migratesItself: false,
     kind: "declared",
   };
 }

@@ -241,7 +241,9 @@ export class Play {
     const answers = await this.#storage.settle(batch, this.#now);
     const expected = batch.map(({ fence, settlement }) => this.#model.settle(fence, settlement, this.#now));
     assert.deepEqual(answers, expected, "answers");
-    for (const answer of answers) if (answer !== "busy") this.#reach(`answered ${answer}`, 1);
+    for (const answer of answers) {
+      if (answer !== "busy" && answer !== "cancelled") this.#reach(`answered ${answer}`, 1);
+    }
   }
 
   async #work({ claim, ends }: Of<"work">): Promise<void> {

@@ -109,10 +109,9 @@ describe("an application that opens its own database", () => {
     assert.deepEqual(ended, { code: 0, migrated: ["prod.db"], stderr: "" });
   });
 
-  it("is not said to be on the default file if its function ignores the storage", async () => {
-    const { stderr } = await run(["--once"], { form: "function of an outbox", env: { OWED_LOG: "info" } });
-    assert.match(stderr, /is delivering for .*fallback\.db/);
-    assert.doesNotMatch(stderr, /owed\.db/);
+  it("needs no DATABASE_URL if its function ignores the storage", async () => {
+    const { code, migrated } = await run(["migrate"], { form: "function of an outbox" });
+    assert.deepEqual([code, migrated], [0, ["fallback.db"]]);
   });
 
   it("warns if the environment overrides the URL in --env-file", async () => {
