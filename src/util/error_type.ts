@@ -18,6 +18,8 @@ const SQLSTATE = /^[0-9A-Z]{5}$/;
 const CODE_WORD = /^(?:[A-Z]+|[a-z]*(?:[A-Z][a-z]+)*)\d{0,4}$/;
 /** Longer numbers may be phone numbers or one-time passwords. */
 const MAX_NUMERIC_CODE = 99_999;
+/** Deno's `fetch` gives a network error no code, but ends its message with the operating system's number. */
+const OS_ERROR = /\((os error \d{1,5})\)$/;
 
 /**
  * Describes an error and its causes by class, HTTP status and code, as in `TypeError, caused by Error (ECONNREFUSED)`.
@@ -82,6 +84,7 @@ function detailsOf(error: ErrorFields, brief: boolean): string[] {
 function codeOf(error: ErrorFields): string | undefined {
   const { code } = error;
   if (isCode(code) || isSqlState(code)) return code;
+  if (code === undefined && typeof error.message === "string") return OS_ERROR.exec(error.message)?.[1];
   // A DOMException's number only repeats its name.
   const isNumeric = Number.isInteger(code) && Math.abs(code as number) <= MAX_NUMERIC_CODE;
   return isNumeric && !isInstance(error, DOMException) ? `code ${code}` : undefined;
