@@ -77,9 +77,11 @@ async function warnUnlessKnown(
   try {
     const known = await readKnown();
     for (const name of names.filter((name) => !known.includes(name))) {
-      log.warn(`asked to ${operation} of ${kind} {${kind}}, which no process has recorded; check its spelling`, {
-        [kind]: name,
-      });
+      log.warn(
+        `asked to ${operation} of ${kind} {${kind}}, which no process has recorded; check its spelling, ` +
+          "unless its relay has yet to start",
+        { [kind]: name },
+      );
     }
   } catch (error) {
     log.debug(`could not look up a ${kind} ({error})`, { error: errorType(error) });
