@@ -1,6 +1,5 @@
 import { type Batching, type BatchPolicy, resolveBatchPolicy } from "./batch.ts";
 import type { AnyEventDefinition } from "./event.ts";
-import type { PayloadLimits, StoredPayload } from "./payload.ts";
 import { type Duration, longDuration, optional } from "../util/duration.ts";
 import { type ReceiverLimits, resolveLimits } from "./receiver_limits.ts";
 import type {
@@ -29,7 +28,7 @@ export interface Publishing {
   /** Additional versions in which events of the same name are published. */
   readonly alsoAs: readonly AnyEventDefinition[];
   /** Converts a stored event to those versions, before the attempt. The handler gets the result as its payload. */
-  readonly convert?: (event: StoredPayload, definition: AnyEventDefinition, limits: PayloadLimits) => unknown;
+  readonly convert?: (...args: never[]) => unknown;
   /** Whether `maxAttempts` is the publisher's own option, and not a default of its broker or outbox. */
   readonly setsMaxAttempts?: boolean;
 }

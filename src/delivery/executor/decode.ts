@@ -1,6 +1,8 @@
 import type { Core } from "../../core.ts";
 import { PayloadUndecodable } from "../../declaration/codec.ts";
 import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
+import type { AnyEventDefinition } from "../../declaration/event.ts";
+import type { PayloadLimits, StoredPayload } from "../../declaration/payload.ts";
 import { decodePayload } from "../../declaration/stored_payload.ts";
 import { isIntake, readsWhenFired, type Receiver } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
@@ -16,6 +18,9 @@ import { waitingSince } from "../../storage/sql/claimed.ts";
 import { logger } from "../../util/log.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { decodeForIntake } from "./decode_intake.ts";
+
+/** The public type of a publisher's `convert` hides these parameters. */
+type Convert = (event: StoredPayload, definition: AnyEventDefinition, limits: PayloadLimits) => unknown;
 
 const log = logger(["delivery"]);
 
@@ -69,7 +74,7 @@ function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown
   // Each delivery that the router adds decodes for itself.
   if (receiver === core.registry.router && !isReadToRoute(core, event)) return;
   // A publisher sends the stored text, so it decodes only to make other versions.
-  if (publishes) return publishes.convert?.(event, definition, core.settings.payload);
+  if (publishes) return (publishes.convert as Convert | undefined)?.(event, definition, core.settings.payload);
   return decodePayload(definition, event.payload, event.version);
 }
 
