@@ -12,6 +12,10 @@ import { applyUpgrade, decodeJson, PayloadUndecodable } from "./codec.ts";
 import type { AnyEventDefinition } from "./event.ts";
 import type { Json } from "./json.ts";
 import { decodeLongNumbers } from "./long_numbers.ts";
+import type { PayloadLimits, StoredPayload } from "./payload.ts";
+
+/** A publisher's `convert`, whose public type hides these parameters. */
+export type ConvertPayload = (event: StoredPayload, definition: AnyEventDefinition, limits: PayloadLimits) => unknown;
 
 /**
  * Ends a marked payload. Neither `fire` nor the SQL function stores a trailing space, and earlier releases ignore it.

@@ -1,4 +1,4 @@
-import { parsePayload } from "../declaration/stored_payload.ts";
+import { type ConvertPayload, parsePayload } from "../declaration/stored_payload.ts";
 import { type AnyEvent, anyEvent, type AnyEventDefinition, publishedTopic } from "../declaration/event.ts";
 import { declareReceiver, eventsOf, type PayloadOf, type Receiver } from "../declaration/receiver.ts";
 import type { ReceiverOptions, TargetsFunction } from "../declaration/receiver_options.ts";
@@ -203,6 +203,10 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
   const shared = Object.fromEntries(
     Object.entries(options).filter(([name]) => OPTIONS[name as keyof PublishOptions] === "receiver"),
   );
+  const convert: ConvertPayload = (event, definition, limits) => {
+    const others = alsoAs.filter((other) => other.event.name === event.name);
+    return others.length === 0 ? undefined : convertPayloads(event, definition, others, limits);
+  };
   const publishes: Publishing = {
     broker: broker.name,
     atOnce: batch,
@@ -210,10 +214,7 @@ export function publish<const Event extends AnyEventDefinition | readonly AnyEve
     topic,
     key,
     alsoAs: alsoAs.map((other) => other.event),
-    convert(event, definition, limits) {
-      const others = alsoAs.filter((other) => other.event.name === event.name);
-      return others.length === 0 ? undefined : convertPayloads(event, definition, others, limits);
-    },
+    convert,
     setsMaxAttempts: options.maxAttempts !== undefined,
   };
   const breaker = new TopicBreaker(receiverKey);

@@ -1,9 +1,7 @@
 import type { Core } from "../../core.ts";
 import { PayloadUndecodable } from "../../declaration/codec.ts";
 import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
-import type { AnyEventDefinition } from "../../declaration/event.ts";
-import type { PayloadLimits, StoredPayload } from "../../declaration/payload.ts";
-import { decodePayload } from "../../declaration/stored_payload.ts";
+import { type ConvertPayload, decodePayload } from "../../declaration/stored_payload.ts";
 import { isIntake, readsWhenFired, type Receiver } from "../../declaration/receiver.ts";
 import { ReceiverTimeout } from "../../errors.ts";
 import { isThrown } from "../../retry/control_errors.ts";
@@ -18,9 +16,6 @@ import { waitingSince } from "../../storage/sql/claimed.ts";
 import { logger } from "../../util/log.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { decodeForIntake } from "./decode_intake.ts";
-
-/** The public type of a publisher's `convert` hides these parameters. */
-type Convert = (event: StoredPayload, definition: AnyEventDefinition, limits: PayloadLimits) => unknown;
 
 const log = logger(["delivery"]);
 
@@ -74,7 +69,7 @@ function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown
   // Each delivery that the router adds decodes for itself.
   if (receiver === core.registry.router && !isReadToRoute(core, event)) return;
   // A publisher sends the stored text, so it decodes only to make other versions.
-  if (publishes) return (publishes.convert as Convert | undefined)?.(event, definition, core.settings.payload);
+  if (publishes) return (publishes.convert as ConvertPayload | undefined)?.(event, definition, core.settings.payload);
   return decodePayload(definition, event.payload, event.version);
 }
 
