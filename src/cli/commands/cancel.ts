@@ -62,7 +62,7 @@ may still succeed. At least one filter is required, and all must match. Use repl
 
 async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { reason, target, event, key, limit, dryRun, json } = args;
-  requireValidOptions(args);
+  requireSelection(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
     const receivers = nonEmpty(args.receivers);
@@ -84,7 +84,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   });
 }
 
-function requireValidOptions(
+function requireSelection(
   { receivers, target, event, key, eventIds, deliveryIds }: InferValue<typeof parser>,
 ): void {
   if (eventIds.includes("-") && deliveryIds.includes("-")) {

@@ -22,9 +22,11 @@ const NEEDED: Grants = [
   ["receiver_successes", ["select", "insert", "update"]],
 ];
 
-const NEEDED_TO_PRUNE: Grants = [["events", ["update", "delete"]], ["declarations", ["select"]], ["cancellations", [
-  "delete",
-]]];
+const NEEDED_TO_PRUNE: Grants = [
+  ["events", ["update", "delete"]],
+  ["declarations", ["select"]],
+  ["cancellations", ["delete"]],
+];
 
 const NEEDED_FOR_ORDERING: Grants = [["ordered_turns", ["select", "insert", "update"]]];
 
