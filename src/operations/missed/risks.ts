@@ -6,7 +6,6 @@ import { timeOfId } from "../../util/uuid.ts";
 import { DECLARE_EVERY_MS, type RouteVariant } from "../shared/declarations.ts";
 import type { DatedRoute, Doubt, Listing } from "./listings.ts";
 import type { Gap } from "./search.ts";
-import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** A receiver whose deliveries may not show how it ran, so that only a firing process's route does. */
 interface UntracedReceiver {
@@ -38,7 +37,7 @@ const MAY_BE_SAME_WORK = "if its work is the same, a backfill repeats it";
 export function risksOf({ listing, above, recipients }: Gap, registry: Registry): string[] {
   // A firing process declares its routes every hour, so an older route belongs to none that fired during the gap.
   const routes = listing.routes.filter(({ seenAtMs }) => seenAtMs + DECLARE_EVERY_MS > timeOfId(above).getTime());
-  const traced = recipients?.filter(({ key }) => key !== INTAKE_KEY && key !== ROUTER_KEY) ?? [];
+  const traced = recipients?.filter(({ key }) => key !== INTAKE_KEY) ?? [];
   const untraced = routes.flatMap((route) => untracedIn(route, listing))
     .filter(({ key }) => !traced.some((recipient) => recipient.key === key));
   const isListedFanOut = ({ key, hasTargets }: Recipient): boolean =>

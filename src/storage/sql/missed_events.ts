@@ -1,6 +1,6 @@
 import type { EventRange } from "../contract/event_log.ts";
 import type { ExpectedEvents, StorageMissedEvents } from "../contract/missed_events.ts";
-import { ROUTER_KEY } from "../contract/routing.ts";
+import { CANCEL_REQUEST_KEY, ROUTER_KEY } from "../contract/routing.ts";
 import { flag, integer, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
@@ -77,7 +77,7 @@ export function missedEventsOn(runner: Runner): StorageMissedEvents {
               select distinct delivery.receiver_key, delivery.target <> '' as has_targets
               from ${missed(range, expected)} missed
                 ${db.leftJoinDeliveries("missed")}
-              where delivery.receiver_key is not null
+              where delivery.receiver_key not in (${ROUTER_KEY}, ${CANCEL_REQUEST_KEY})
             ) recipient`,
         columns: { key: text("recipient.receiver_key"), hasTargets: flag("recipient.has_targets") },
       }),

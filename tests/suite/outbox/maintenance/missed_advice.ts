@@ -1,8 +1,9 @@
 // Makes each kind of deploy, runs the commands that the report prints, and counts how often the work was done.
 import assert from "node:assert/strict";
-import { type CreateOutboxOptions, erase, type Receiver, receiver } from "../../../../mod.ts";
+import { cancelDeliveries, type CreateOutboxOptions, erase, type Receiver, receiver } from "../../../../mod.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { MissedEventSearch } from "../../../../src/operations/missed/search.ts";
+import { buildOutbox } from "../../../../src/outbox.ts";
 import type { Case, Cases } from "../given.ts";
 import { findings, follow, followWithoutDryRun, FORGETFUL, gaps, inShop, Placed, Viewed } from "./missed_shop.ts";
 
@@ -49,6 +50,18 @@ function sendsOnce({ before, after, options, reason }: Deploy): Case {
 
 export const missedAdviceCases: Cases = {
   "a new receiver is repaired": sendsOnce({ before: () => [], after: (mailer) => [mailer("new")] }),
+
+  "neither the router nor a request to cancel is taken for another receiver": inShop(async (shop, given) => {
+    const old = await shop.worker([stock]);
+    const worker = await shop.worker([stock, receiver(Placed, "new", nothing)]);
+    const producer = buildOutbox({ storage: given.storage, receivers: [], events: [Placed] }, shop.clock);
+    const eventIds = await shop.fire(producer, 1);
+    await cancelDeliveries(worker, { eventIds, receivers: ["stock"], reason: "sold out" });
+    await shop.pass(old);
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["new missed 1"]);
+    assert.doesNotMatch(JSON.stringify(await findings(worker)), /owed\.(route|cancel)/);
+  }),
 
   "a new receiver is repaired beside unchanged receivers of every kind": sendsOnce({
     before: () => others(),
