@@ -176,10 +176,13 @@ function relationOf(
   own: Profile & { readonly app: string },
   all: readonly StoredProfile[],
 ): Relation {
+  const hasChosenWhatToKeep = stored.isRetentionSet || keepsEventsFrom(stored, own);
+  // A plain producer has no receivers that show whose it is, and its default must not override its relay's retention.
+  const defersToRelay = stored.isPlainProducer && own.receivers.length > 0 && !hasChosenWhatToKeep;
+  if (defersToRelay && stored.app !== own.app) return "alias";
   // Unrelated applications may both have the default name.
   if (stored.app === own.app) return own.app === DEFAULT_APP && !overlaps(stored, own) ? "other" : "own";
   // This application, before it was given a name. Overriding a choice needs stronger evidence.
-  const hasChosenWhatToKeep = stored.isRetentionSet || keepsEventsFrom(stored, own);
   const isSuccessor = hasChosenWhatToKeep ? own.isRetentionSet && isPartOf(stored, own) : overlaps(stored, own);
   if (stored.app === DEFAULT_APP && isSuccessor) return "alias";
   // Two parts of a third profile are its workers, or services that were split from it. Only workers set one retention.
