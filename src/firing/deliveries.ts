@@ -60,7 +60,7 @@ export async function buildDeliveries(
 }
 
 /** Builds the row that asks a relay to route an event; see `storage/contract/routing.ts`. */
-function routerRow({ settings }: Core, { id, name, key }: NewEvent): NewDelivery {
+export function routerRow({ settings }: Core, { id, name, key }: Pick<NewEvent, "id" | "name" | "key">): NewDelivery {
   const { maxAttempts } = settings;
   return { eventId: id, receiverKey: ROUTER_KEY, target: name, maxAttempts, orderKey: key, ...DUE_NOW };
 }

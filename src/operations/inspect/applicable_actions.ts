@@ -23,7 +23,8 @@ export function applicableActions(
   const actions: DeliveryAction[] = [];
   if (hasPayload && isWaiting && availableAt.getTime() > nowMs) actions.push("retry");
   if (hasPayload && status === "dead") actions.push("requeue");
-  if (canReplay && status === "cancelled") actions.push("restore");
+  const canRoute = hasPayload && receiverKey === registry.router?.key;
+  if ((canReplay || canRoute) && status === "cancelled") actions.push("restore");
   if (canReplay && (status === "succeeded" || status === "orphaned")) actions.push("replayDeliveries");
   if (isWaiting || status === "claimed") actions.push("cancel");
   if (status === "dead" || status === "orphaned") actions.push("dismiss");

@@ -8,6 +8,7 @@ import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { NewDelivery } from "../../storage/contract/records.ts";
 import type { Reopening } from "../../storage/contract/storage.ts";
 import { requireEventId } from "../../util/uuid.ts";
+import { routerRow } from "../../firing/deliveries.ts";
 import { deliveriesOfStored } from "../../firing/stored_deliveries.ts";
 import { BATCH_ROWS, requireCanChange, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
@@ -165,7 +166,11 @@ async function reopeningsOf(
       const intake = header.isSuppressed ? await intakeOf(core, event.id) : undefined;
       for (const receiver of receiversFor(core, event, options, chosen, intake && [intake])) {
         const targets = chosen?.(event.id, receiver.key);
-        deliveries = deliveries.concat(await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }));
+        deliveries = deliveries.concat(
+          receiver === core.registry.router
+            ? routerRow(core, event)
+            : await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }),
+        );
       }
       deliveries = onlyPreviewed(deliveries.filter((one) => target === undefined || one.target === target), options);
       if (deliveries.length > 0) reopenings.push({ eventId: event.id, deliveries });
@@ -231,7 +236,9 @@ function receiversFor(
   chosen: ChosenTargets | undefined,
   candidates = core.registry.receiversOf(event.name),
 ): Receiver[] {
-  return candidates.filter(({ key, policy }) =>
+  // Only a selection of deliveries can name the router, as to undo the cancellation of an unrouted event.
+  const router = chosen && core.registry.router;
+  return candidates.concat(router ?? []).filter(({ key, policy }) =>
     policy.mode === "durable" && (receivers === undefined || receivers.includes(key)) &&
     (chosen ? chosen(event.id, key).length > 0 : target === undefined || policy.targets !== undefined)
   );

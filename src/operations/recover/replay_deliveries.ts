@@ -1,5 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import { byId } from "../../storage/sql/claimed.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { SETTLED } from "../../storage/contract/states.ts";
 import { instantOf } from "../../util/instant.ts";
 import {
@@ -45,7 +46,7 @@ const OPERATION = "replay deliveries";
 /**
  * Makes selected settled deliveries owed again, as {@linkcode replayEvents} does. It adds none, and each keeps its
  * target without a call to `targets`. Skips deliveries whose event was deleted or erased, or whose receiver no longer
- * listens to it.
+ * listens to it. A plain producer's event that was cancelled before it was routed is routed after all.
  *
  * @returns how many deliveries were reopened
  * @throws {TypeError} for a missing selection, an unknown option or status, or an invalid id, fingerprint or time
@@ -109,9 +110,12 @@ async function select(
   const filter = { statuses, receivers, target, fingerprint, since, limit: BATCH_ROWS, signal };
   const { registry } = coreOf(outbox, OPERATION);
   // Rows that will be skipped must not use up the limit, or repeated calls would never get past them.
-  const counts = ({ eventName, receiverKey }: ListedDelivery): boolean =>
-    limit === undefined ||
-    registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
+  const counts = ({ eventName, receiverKey, status }: ListedDelivery): boolean => {
+    // Routing an event again would repeat its inline receivers.
+    if (receiverKey === ROUTER_KEY) return status !== "succeeded" && registry.events.has(eventName ?? "");
+    return limit === undefined ||
+      registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
+  };
   const rows: Pick<ListedDelivery, "id" | "eventId" | "receiverKey" | "target">[] = [];
   for (const ids of deliveryIds === undefined ? [undefined] : batchesOf(deliveryIds)) {
     let after: string | undefined;
