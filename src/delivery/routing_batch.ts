@@ -1,18 +1,16 @@
 // Finishes the fire of events that were stored without their deliveries: those of plain producers, and those from SQL.
 
 import type { BatchContext } from "../declaration/batch.ts";
+import { runningReceiver } from "../firing/ambient.ts";
 import { buildDeliveries, immediateDeliveries } from "../firing/deliveries.ts";
 import { isInline, runInline } from "../firing/fire_into.ts";
 import type { Prepared } from "../firing/prepare.ts";
 import type { TxScope } from "../firing/transaction.ts";
-import { INTAKE_KEY } from "../storage/contract/intake.ts";
 import type { NewDelivery } from "../storage/contract/records.ts";
-import { CANCEL_REQUEST_KEY, type CancelRequest, ROUTER_KEY } from "../storage/contract/routing.ts";
+import { CANCEL_REQUEST_KEY, type CancelRequest, isRoutingKey } from "../storage/contract/routing.ts";
 import { byId } from "../storage/sql/claimed.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
 import type { DurableContext } from "./executor/context.ts";
-
-const BUILT_IN = [ROUTER_KEY, INTAKE_KEY];
 
 /** An event, and the deliveries that it is to get. Their delays do not count from the fire yet. */
 export interface Routed<Event extends Prepared> {
@@ -38,6 +36,7 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
   const scope = await ctx.transaction() as TxScope;
   const members = [...(ctx.deliveries as readonly DurableContext[]).entries()]
     .sort(([, a], [, b]) => byId(a.deliveryId, b.deliveryId));
+  const running = runningReceiver(scope.core)!;
   const routed: Routed<Event>[] = [];
   const store = async (): Promise<void> => {
     const stored = routed.splice(0);
@@ -56,6 +55,7 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
     }
     // An inline receiver may fire events, which must not overtake the earlier events of this key.
     if (predecessorId !== undefined && scope.core.registry.receiversOf(eventName).some(isInline)) await store();
+    running.routingId = deliveryId;
     try {
       const event = await steps.prepare(scope, member, index);
       const deliveries = await deliveriesOf(scope, event);
@@ -67,6 +67,7 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
       ctx.fail(index, error);
     }
   }
+  running.routingId = undefined;
   await store();
 }
 
@@ -77,9 +78,7 @@ async function applyCancelRequests({ core, storageTx }: TxScope, eventIds: reado
   const requests = await routing.unsuccessful(eventIds, storageTx, CANCEL_REQUEST_KEY);
   if (requests.length === 0) return;
   const unfinished = await routing.unsuccessful(requests.map(({ eventId }) => eventId), storageTx);
-  const pending = unfinished.filter(({ status, receiverKey }) =>
-    status === "pending" && !BUILT_IN.includes(receiverKey)
-  );
+  const pending = unfinished.filter(({ status, receiverKey }) => status === "pending" && !isRoutingKey(receiverKey));
   const byEvent = Map.groupBy(pending, ({ eventId }) => eventId);
   for (const [reason, ofReason] of Map.groupBy(requests, ({ lastError }) => lastError ?? "")) {
     const ids = ofReason.flatMap(({ eventId, target: json }) =>

@@ -66,6 +66,8 @@ export interface AmbientTransaction {
   readonly joining?: JoiningCall | undefined;
   /** Set if this stands for a receiver's transaction: the deliveries that the receiver is running. */
   deliveryIds?: readonly string[];
+  /** Set while the router or the SQL intake runs an event's callbacks: that event's delivery to it. */
+  routingId?: string | undefined;
   /** The next enclosing transaction. */
   readonly outer: AmbientTransaction | undefined;
 }
@@ -136,12 +138,11 @@ export function openTransaction(core: Core, inner?: AmbientTransaction): Ambient
   return current;
 }
 
-/** The deliveries of the innermost receiver that is running on this outbox's database, if any. */
-export function runningDeliveryIds(core: Core): readonly string[] {
-  for (let current = storage.getStore()?.transaction; current !== undefined; current = current.outer) {
-    if (current.deliveryIds !== undefined && current.of === core.storage) return current.deliveryIds;
-  }
-  return [];
+/** The transaction marker of the innermost durable receiver that is running on this outbox's database, if any. */
+export function runningReceiver(core: Core): AmbientTransaction | undefined {
+  let current = storage.getStore()?.transaction;
+  while (current !== undefined && !(current.deliveryIds && current.of === core.storage)) current = current.outer;
+  return current;
 }
 
 /** Whether this transaction or one around it is open, on any database. */

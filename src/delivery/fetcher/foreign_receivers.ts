@@ -5,8 +5,7 @@ import {
   type LastAnnouncement,
   type Profile,
 } from "../../storage/contract/applications.ts";
-import { INTAKE_KEY } from "../../storage/contract/intake.ts";
-import { ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { isRoutingKey } from "../../storage/contract/routing.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
@@ -79,7 +78,7 @@ export function ownersOfForeignReceivers(
  */
 export function foreignReceivers(announcements: readonly LastAnnouncement[], app: string): Map<string, string> {
   // The intake and the router are announced under apps of their own names, which are no applications.
-  const newestFirst = announcements.filter((one) => one.app !== INTAKE_KEY && one.app !== ROUTER_KEY)
+  const newestFirst = announcements.filter((one) => !isRoutingKey(one.app))
     .sort((a, b) => Number(b.lastSeen - a.lastSeen));
   const byApp = Map.groupBy(newestFirst, (one) => one.app);
   const owners = new Map<string, string>();

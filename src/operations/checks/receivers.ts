@@ -5,7 +5,7 @@ import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { AnnouncedReceiver, Inspection, OwedCount } from "../../storage/contract/operations.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
-import { ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { isRoutingKey, ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** Finds mismatches between owed deliveries, local declarations and other processes' receivers. */
 export function receiverFindings(
@@ -17,9 +17,7 @@ export function receiverFindings(
   const listed = new Set(registry.durableKeys);
   const since = inspection.now - BigInt(settings.orphanAfterMs) * 1000n;
   // Uses the same cutoff as the relay's orphan detection.
-  const running = inspection.announced.filter(({ app, lastSeen }) =>
-    lastSeen > since && app !== INTAKE_KEY && app !== ROUTER_KEY
-  );
+  const running = inspection.announced.filter(({ app, lastSeen }) => lastSeen > since && !isRoutingKey(app));
   // `unrouted.ts` reports the others.
   const owing = inspection.owing.filter(({ receiverKey }) => receiverKey !== ROUTER_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);

@@ -3,8 +3,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import { requireKeys, requireValidOptions } from "../shared/filters.ts";
-import { INTAKE_KEY } from "../../storage/contract/intake.ts";
-import { CANCEL_REQUEST_KEY, ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { CANCEL_REQUEST_KEY, isRoutingKey, ROUTER_KEY } from "../../storage/contract/routing.ts";
 
 /** The final status of a delivery. */
 export interface SettledDelivery {
@@ -84,7 +83,7 @@ async function rowsOf(
   const rows = await core.storage.findDeliveries({ eventId });
   return rows.filter(({ receiverKey, status }) => {
     // Until an event is routed, one delivery stands for those of all its receivers.
-    if ((receiverKey === ROUTER_KEY || receiverKey === INTAKE_KEY) && status !== "succeeded") return true;
+    if (isRoutingKey(receiverKey) && status !== "succeeded") return true;
     return receivers?.includes(receiverKey) ?? (receiverKey !== ROUTER_KEY && receiverKey !== CANCEL_REQUEST_KEY);
   });
 }

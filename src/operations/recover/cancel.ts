@@ -3,7 +3,7 @@ import type { Tx } from "../../declaration/context.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import { isSupported } from "../../storage/contract/backend.ts";
 import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
-import { rejectSelfDeadlock, runningDeliveryIds } from "../../firing/ambient.ts";
+import { rejectSelfDeadlock, runningReceiver } from "../../firing/ambient.ts";
 import { deliveryTarget } from "../../firing/target.ts";
 import type { Progress } from "../../util/progress.ts";
 import { byId } from "../../storage/sql/claimed.ts";
@@ -95,6 +95,7 @@ const PAGE_IDS = 100_000;
  * `deliveryIds` names them.
  *
  * It also reaches an event that waits to be routed, or accepted from SQL, and counts it once for each named receiver.
+ * An inline receiver that runs during routing spares those that were fired after its own event.
  *
  * @param into a transaction to cancel in, or an outbox to commit in batches of 500
  * @returns how many were cancelled
@@ -127,21 +128,30 @@ export function cancelDeliveries(into: Outbox | Tx, options: CancelDeliveriesOpt
     const { core, within } = deliveryTarget(into, OPERATION);
     const filter = filterOf(options);
     rejectImpossibleMatch(core, options);
-    const ownIds = runningDeliveryIds(core);
+    const { deliveryIds: ownIds = [], routingId } = runningReceiver(core) ?? {};
+    const caller: Caller = { ownIds, routingId };
     // A storage written before targets could be selected would ignore the filter, and cancel every target.
     if (filter.target !== undefined && !isSupported(core.storage.targets.count)) {
       throw new TypeError(`Cannot ${OPERATION} of one target: this storage does not support it; give deliveryIds`);
     }
     options.signal?.throwIfAborted();
-    if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, ownIds, options, scope.storageTx));
+    if (within !== undefined) return within.fireIn((scope) => cancel(core, filter, caller, options, scope.storageTx));
     rejectSelfDeadlock(core, OPERATION);
-    return cancel(core, filter, ownIds, options, undefined);
+    return cancel(core, filter, caller, options, undefined);
   } catch (error) {
     return Promise.reject(error);
   }
 }
 
 type Filter = Omit<CancelFilter, "limit" | "after">;
+
+/** The receiver that asks for a cancellation, if any. */
+interface Caller {
+  /** The deliveries that it is running, which are left out. */
+  readonly ownIds: readonly string[];
+  /** For an inline receiver of an event that is being routed, that event's delivery to the router or the intake. */
+  readonly routingId: string | undefined;
+}
 
 function filterOf(options: CancelDeliveriesOptions): Filter {
   requireValidOptions(options, OPTIONS, OPERATION);
@@ -169,11 +179,10 @@ function filterOf(options: CancelDeliveriesOptions): Filter {
   return { receiverKeys: receivers, target, eventIds, eventName, deliveryIds };
 }
 
-/** @param ownIds the deliveries of the receiver that calls this, which are left out */
 async function cancel(
   core: Core,
   filter: Filter,
-  ownIds: readonly string[],
+  caller: Caller,
   options: CancelDeliveriesOptions,
   within: StorageTransaction | undefined,
 ): Promise<Cancelled> {
@@ -182,10 +191,15 @@ async function cancel(
   // A declaration cannot be misspelt.
   await requireKnownNames(core, isEvent(options.event) ? { ...filter, eventName: undefined } : filter, within);
   const plan = (): Promise<PlannedRequest[]> => requestsFor(core, { ...filter, key }, within);
-  const hasUnrouted = (await plan()).length > 0;
+  // Had the caller run when its event was fired, these events would not have existed yet.
+  const isLater = ({ event }: PlannedRequest): boolean =>
+    caller.routingId !== undefined && byId(event.deliveryId, caller.routingId) > 0;
+  const unrouted = await plan();
+  const hasUnrouted = !unrouted.every(isLater);
+  const ownIds = [...caller.ownIds, ...unrouted.filter(isLater).map(({ event }) => event.deliveryId)];
   let done = await cancelExisting(core, filter, ownIds, options, within, 0);
   if (hasUnrouted && done < limit) {
-    const planned = (await plan()).filter(({ event }) => confirmed?.includes(event.deliveryId) ?? true)
+    const planned = (await plan()).filter((one) => !isLater(one) && (confirmed?.includes(one.event.deliveryId) ?? true))
       .slice(0, limit - done);
     for (const { event } of planned) record?.(event.deliveryId);
     const requested = dryRun ? planned.length : await storeRequests(core, planned, reason, within);
@@ -201,7 +215,7 @@ async function cancel(
   return { cancelled: done };
 }
 
-/** Cancels the matching deliveries that exist, and returns `done` plus their number. */
+/** Cancels the matching deliveries that exist, other than `ownIds`, and returns `done` plus their number. */
 async function cancelExisting(
   core: Core,
   filter: Filter,

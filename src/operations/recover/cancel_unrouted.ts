@@ -6,12 +6,11 @@ import type { Core } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import { ownTransaction } from "../../firing/own_transaction.ts";
 import { LISTING } from "../../storage/contract/applications.ts";
-import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { NewDelivery } from "../../storage/contract/records.ts";
 import {
   CANCEL_REQUEST_KEY,
   type CancelRequest,
-  ROUTER_KEY,
+  isRoutingKey,
   type UnroutedEvent,
   type UnroutedFilter,
 } from "../../storage/contract/routing.ts";
@@ -39,7 +38,7 @@ export async function requestsFor(
   within: StorageTransaction | undefined,
 ): Promise<PlannedRequest[]> {
   const { target, deliveryIds } = selection;
-  const receiverKeys = selection.receiverKeys?.filter((key) => key !== ROUTER_KEY && key !== INTAKE_KEY);
+  const receiverKeys = selection.receiverKeys?.filter((key) => !isRoutingKey(key));
   if (deliveryIds !== undefined || receiverKeys?.length === 0) return [];
   const events = await core.storage.routing.matching(selection, within);
   if (events.length === 0) return [];

@@ -6,6 +6,7 @@
  * targets, however many others wait. Its ordering key is the event's key.
  */
 import type { Instant } from "../../util/instant.ts";
+import { INTAKE_KEY } from "./intake.ts";
 import type { DeliveryRecord } from "./records.ts";
 import type { TargetedReceiver } from "./targets.ts";
 import type { StorageTransaction } from "./transaction.ts";
@@ -15,6 +16,11 @@ import type { StorageTransaction } from "./transaction.ts";
  * not orphan another application's deliveries.
  */
 export const ROUTER_KEY = "owed.route";
+
+/** Whether this is the key of the router or of the SQL intake, whose delivery stands for all that its event will get. */
+export function isRoutingKey(key: string): boolean {
+  return key === ROUTER_KEY || key === INTAKE_KEY;
+}
 
 /** The router, for the reads of targets. */
 export const ROUTER: TargetedReceiver = { key: ROUTER_KEY, isOrdered: false, blocksOnDead: false };

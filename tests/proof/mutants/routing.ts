@@ -30,6 +30,7 @@ export const routingMutants: readonly Mutant[] = [
       "",
       "routed during",
     ],
+    ["an inline receiver spares later events", "caller.routingId !== undefined", "false", "fired after its own"],
   ]),
   ...mutantsOf("src/operations/remove/prune_policy.ts", SUITE, [
     [

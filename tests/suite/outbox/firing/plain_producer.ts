@@ -16,6 +16,7 @@ import {
   PermanentFailure,
   pruneEvents,
   receiver,
+  replayDeliveries,
   replayEvents,
   requeueDead,
   settled,
@@ -377,6 +378,39 @@ export const plainProducerCases: Cases = {
     assert.equal((await given.row("reminder")).status, "cancelled");
   },
 
+  "a replay undoes the cancellation of an unrouted event, and routes no event twice": async (given) => {
+    const heard: string[] = [];
+    const worker = given.outbox([
+      receiver(Changed, "ledger", () => void heard.push("ledger")),
+      receiver(Changed, "audit", () => void heard.push("audit"), { mode: "inline" }),
+    ]);
+    await given.fire(producerOf(given), Changed({ account: "a", step: 1 }));
+    await cancelDeliveries(worker, { key: "a", reason: "by mistake" });
+    assert.deepEqual(await replayDeliveries(worker, { status: "cancelled", limit: 1 }), { reopened: 1 });
+    const byKey = { key: "a", receivers: ["ledger"], reason: "paid", dryRun: true };
+    assert.deepEqual(await cancelDeliveries(worker, byKey), { cancelled: 1 });
+    await deliverPending(worker);
+    assert.deepEqual(await replayDeliveries(worker, { status: "succeeded" }), { reopened: 1 });
+    await deliverPending(worker);
+    assert.deepEqual(heard, ["audit", "ledger", "ledger"]);
+  },
+
+  "an inline receiver does not cancel the events that were fired after its own": async (given) => {
+    const heard: number[] = [];
+    const worker = given.outbox([
+      receiver(Opened, "reminder", ({ step }) => void heard.push(step), { due: { hours: 1 } }),
+      receiver(Changed, "stop", async ({ account }, ctx) => {
+        await cancelDeliveries(await ctx.transaction(), { key: account, reason: "paid" });
+      }, { mode: "inline" }),
+    ]);
+    const steps = upTo(4).map((step) => (step === 2 ? Changed : Opened)({ account: "a", step }));
+    await given.fire(producerOf(given), ...steps);
+    // The third is in the receiver's batch, and the fourth is not.
+    await deliverPending(worker, { batchSize: 3 });
+    await deliverPending(worker, { now: later({ hours: 2 }) });
+    assert.deepEqual(heard.sort(), [3, 4]);
+  },
+
   "an event that is erased before it is routed gets no deliveries": async (given) => {
     const worker = given.outbox([receiver(Changed, "ledger", () => assert.fail("delivered"))]);
     await given.fire(producerOf(given), Changed({ account: "a", step: 1 }));
@@ -401,6 +435,20 @@ export const plainProducerCases: Cases = {
     assert.deepEqual(await leftAfter(2), ["orders.placed", "stock.reserved", "passing.noted"]);
     assert.deepEqual(await leftAfter(24 * 91), ["orders.placed"]);
     assert.deepEqual(await deliveries(given), ["owed.route orders.placed pending"]);
+  },
+
+  "a plain producer prolongs the relay's retention only if it sets one": async (given) => {
+    const worker = given.outbox([onOrder("mail"), receiver(Changed, "ledger", () => {})], {
+      app: "worker",
+      settings: { retention: { days: 7 } },
+    });
+    await given.fire(producerOf(given, { app: "web", events: [OrderPlaced] }), order());
+    const billing = producerOf(given, { app: "billing", events: [Changed], settings: { retention: { days: 30 } } });
+    await given.fire(billing, Changed({ account: "a", step: 1 }));
+    await deliverPending(worker);
+    await given.quiet();
+    await pruneEvents(worker, { now: later({ hours: 24 * 8 }) });
+    assert.deepEqual((await given.events()).map(({ name }) => name), ["accounts.changed"]);
   },
 
   "waiting for a receiver's delivery includes the wait for its routing": async (given) => {
