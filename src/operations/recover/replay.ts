@@ -105,13 +105,13 @@ export async function replayEvents(
   requireValidOptions(options, REPLAY_OPTIONS, "replay events");
   if (!Array.isArray(eventIds)) throw new TypeError("Cannot replay events: expected a list of their ids");
   for (const id of eventIds) requireEventId(id, "replay events");
+  core.registry.requireDurable(options.receivers, "replay to");
   requireReplayOptions(core, options, "replay events");
   return await replay(core, eventIds, options);
 }
 
 /** Validates the values of {@linkcode ReplayEventsOptions}, and that the replay may start. */
 export function requireReplayOptions(core: Core, options: ReplayEventsOptions, operation: string): void {
-  core.registry.requireDurable(options.receivers, "replay to");
   requireTarget(options.target, operation);
   requireFlag(options.respectDue, operation, "respectDue");
   requireCanChange(core, options, operation);

@@ -75,6 +75,7 @@ export async function replayDeliveries(
     OPERATION,
   );
   requireSelection(options);
+  core.registry.requireRunnable(options.receivers, "replay to");
   requireReplayOptions(core, options, OPERATION);
   const { eventIds, chosen } = await select(outbox, options);
   const { reopened, added } = await replay(core, eventIds, options, chosen);

@@ -386,7 +386,8 @@ export const plainProducerCases: Cases = {
     ]);
     await given.fire(producerOf(given), Changed({ account: "a", step: 1 }));
     await cancelDeliveries(worker, { key: "a", reason: "by mistake" });
-    assert.deepEqual(await replayDeliveries(worker, { status: "cancelled", limit: 1 }), { reopened: 1 });
+    const undo = { status: "cancelled", receivers: ["owed.route"], limit: 1 } as const;
+    assert.deepEqual(await replayDeliveries(worker, undo), { reopened: 1 });
     const byKey = { key: "a", receivers: ["ledger"], reason: "paid", dryRun: true };
     assert.deepEqual(await cancelDeliveries(worker, byKey), { cancelled: 1 });
     await deliverPending(worker);
