@@ -142,7 +142,7 @@ async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void
   const pruned = await pruneEvents(outbox, { now: new Date("2050-01-01") });
   assert.deepEqual(pruned, { events: KEYS.length, deliveries: 3 * KEYS.length });
 
-  await resetOutbox(outbox);
+  await resetOutbox(outbox, { allowOutsideTests: true });
   assert.deepEqual(await storage.findEvents({}), []);
 }
 

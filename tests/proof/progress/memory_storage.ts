@@ -388,7 +388,7 @@ export function memoryStorage(): Storage {
       lastSuccesses: (_, now) => Promise.resolve({ now: now!, successes: [] }),
     } satisfies Partial<Storage["operations"]> as unknown as Storage["operations"],
     pendingMigrations: none,
-    announce: done,
+    announce: () => Promise.resolve([]),
     strangers: none,
     endStalled: zero,
     giveOrder: zero,
