@@ -85,6 +85,22 @@ for (const kind of CLIENTS) {
       assert.deepEqual(await app.stored(), { orders: 0, events: 0 });
     });
 
+    it("commits a transaction that a proxy traces", async () => {
+      await using app = await given(kind);
+      const calls: PropertyKey[] = [];
+      const trx = new Proxy(await app.client.transaction("write"), {
+        get(target, name) {
+          if (typeof Reflect.get(target, name) !== "function") return Reflect.get(target, name);
+          return (...args: unknown[]) => (calls.push(name), Reflect.get(target, name).apply(target, args));
+        },
+      });
+      await trx.execute("insert into orders values (1)");
+      await fire(joinTransaction(app.outbox, trx), Placed(null));
+      await trx.commit();
+      assert.deepEqual(await app.stored(), { orders: 1, events: 1 });
+      assert.equal(calls.filter((name) => name === "commit").length, 1);
+    });
+
     it("leaves the application's work if the event itself was refused", async () => {
       await using app = await given(kind);
       await app.client.execute(refusing("insert on owed_events"));
