@@ -95,7 +95,7 @@ export const erasureMutants: readonly Mutant[] = [
     ["a prune runs a step whose probe is full", "count(*) = ${PROBED_ROWS} or", "", "work behind the probed rows"],
   ]),
   ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
-    ["a claim cancels a row of an erased event", "isErased(event)", "false", RUNNING],
+    ["a claim cancels a row of an erased event", "isErased(event)", "false", "whose erasure left no request"],
   ]),
   ...mutantsOf("src/operations/remove/erasure_run.ts", POSTGRES, [
     ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],

@@ -30,12 +30,12 @@ export const mysqlFaultMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/acknowledgement.ts", FAULTS, [
     [
       "MySQL: a receiver's work commits with its success",
-      `if (this.#savepoint === undefined) {`,
+      `const answers = this.#savepoint === undefined`,
       `await this.#commitOwn();
       await settle(this.#connections.session("settle", "relay"), this.#connections.tables, fenced, undefined);
       this.#end("finished");
       return fenced.map(() => "applied");
-      if (this.#savepoint === undefined) {`,
+      const answers = this.#savepoint === undefined`,
       "does not commit without its success",
     ],
   ]),

@@ -243,6 +243,18 @@ export const eraseCases: Cases = {
     assert.deepEqual(await tracesOf(given, "zoe"), []);
   },
 
+  "a claim cancels a delivery whose erasure left no request, as one by 0.9.0 does": async (given) => {
+    const checkpoint = new Checkpoint();
+    const outbox = given.outbox([receiver(Changed, "crm", (user) => checkpoint.wait().then(() => bounce(user)))]);
+    await change(outbox, "zoe");
+    await checkpoint.during(deliverPending(outbox, { limit: 1 }), async () => {
+      await erase(outbox, ZOE);
+      await given.database.query(`delete from ${given.database.table("cancellations")}`);
+    });
+    assert.deepEqual(await deliverPending(outbox, { now: later({ hours: 1 }) }), { cancelled: 1 });
+    assert.deepEqual(await given.outcomes(), ["crm cancelled 1"]);
+  },
+
   "a relay erases a delivery whose last attempt failed after the erasure": async (given) => {
     const checkpoint = new Checkpoint();
     const outbox = given.outbox([
