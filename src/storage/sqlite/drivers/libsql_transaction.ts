@@ -60,11 +60,12 @@ export function delayCommit(tx: LibsqlTransaction, writing: Promise<unknown>): v
   const writes = unfinishedWrites.get(tx) ?? new Set();
   if (!unfinishedWrites.has(tx)) {
     unfinishedWrites.set(tx, writes);
-    // Not `tx.commit`: a proxy's version, as for tracing, calls the property that is replaced here, and would recurse.
-    const commit = Object.getOwnPropertyDescriptor(tx, "commit")?.value ?? Object.getPrototypeOf(tx).commit;
+    // `tx.commit` comes last: a tracing proxy's version calls the property that is replaced here, and would recurse.
+    const commit = Object.getOwnPropertyDescriptor(tx, "commit")?.value ?? Object.getPrototypeOf(tx)?.commit ??
+      tx.commit;
     Reflect.set(tx, "commit", async function (this: LibsqlTransaction): Promise<void> {
       try {
-        if (writes.size > 0) await Promise.all(writes);
+        while (writes.size > 0) await Promise.all(writes);
       } catch (error) {
         closeQuietly(tx);
         throw error;
