@@ -19,7 +19,7 @@ export const sqliteMutants: readonly Mutant[] = [
     ["built-in SQLite: a veto fails the commit", "violation.run();", "", "caught veto"],
   ]),
   ...mutantsOf("src/storage/sqlite/drivers/libsql_transaction.ts", "tests/core/storage/sqlite/failed_fire.test.ts", [
-    ["libSQL driver: a commit waits for an unawaited fire", "if (writes.size > 0)", "if (false)", "did not await"],
+    ["libSQL driver: a commit waits for an unawaited fire", "while (writes.size > 0)", "if (false)", "did not await"],
   ]),
   ...mutantsOf("src/storage/sqlite/connection/write_queue.ts", "tests/core/storage/sqlite/busy.test.ts", [
     ["SQLite: a blocked writer lends the queue", "if (this.#holderMayHaveLock) return;", "return;", "pass those"],
