@@ -60,7 +60,7 @@ export class Announcer {
   async #announce(role: Role): Promise<readonly string[]> {
     // An announcement for a fire does not look for orphans, so it cannot stand in for the other kind.
     this.#attemptedAt[role] = this.#attemptedAt.fires = this.#clock.monotonic();
-    let withOrphans: readonly string[] | void;
+    let withOrphans: readonly string[];
     try {
       const findsOrphans = role === "delivers";
       withOrphans = await this.#storage.announce({ ...this.#announcement, findsOrphans, now: this.#clock.now() });
@@ -73,7 +73,7 @@ export class Announcer {
     if (now - this.#lastAt > this.#orphanAfterMs / 2) this.#since = undefined;
     this.#since ??= now;
     this.#lastAt = now;
-    return withOrphans ?? this.#announcement.receivers;
+    return withOrphans;
   }
 
   /**

@@ -32,7 +32,7 @@ export async function requireSuccess(result: unknown, who: string): Promise<void
 }
 
 /**
- * Checks a callback's awaited result, and releases the responses in it, which nobody else will read.
+ * Checks a callback's awaited result, and discards the body of each HTTP response in it to free the connection.
  *
  * @param who names the callback in messages, such as `receiver "email"`
  * @returns a promise only if the result is a list with promises, which have to be awaited too

@@ -34,7 +34,7 @@ const COMMANDS = [
 
 /** Stores an event and its deliveries, without the announcement that a fire makes. */
 async function store(storage: Storage, name: string, keys: readonly string[]): Promise<void> {
-  storage.announce = () => Promise.resolve();
+  storage.announce = () => Promise.resolve([]);
   const Happened = event<null>(name);
   const receivers = keys.map((key) => receiver(Happened, key, () => {}));
   const outbox = createOutbox({ storage, receivers, events: [Happened] });

@@ -53,10 +53,7 @@ export class PauseCache {
     this.#mayBeResumed = false;
     const looksForUnrouted = registry.router !== undefined && !this.#hasSeenUnrouted;
     const snapshot = await storage.pauses.read(clock.now(), this.#within, looksForUnrouted);
-    // A storage wrapper may not pass the question on.
-    if (looksForUnrouted && (snapshot.hasUnrouted ?? (!this.#within && await storage.routing.hasUnrouted()))) {
-      this.#hasSeenUnrouted = true;
-    }
+    if (snapshot.hasUnrouted) this.#hasSeenUnrouted = true;
     // A read that was sent later has already returned, so this result is out of date.
     if (read < this.#latestRead) return;
     this.#latestRead = read;

@@ -228,7 +228,7 @@ const FALLBACKS: Members<Backend> = {
     hasRows: answer(false),
   },
   missedEvents: { coverage: answer([]), find: answer([]), otherRecipients: answer([]) },
-  routing: { hasUnrouted: answer(false), unrouted: answer(new Map()), matching: answer([]) },
+  routing: { unrouted: answer(new Map()), matching: answer([]) },
   failover: { isReadOnly: answer(false), onError: () => {} },
   standby: {
     inspect: answer(NO_STANDBY),

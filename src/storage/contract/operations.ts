@@ -138,8 +138,8 @@ export interface PruneRequest {
    */
   readonly expiringReceivers?: readonly string[] | null | undefined;
   /**
-   * The names of the events that some relay will route. A plain producer's event of any other name is owed to nobody, so
-   * unless a relay has claimed it, the `own` and `ordinary` rules delete it unrouted. Default null: all.
+   * The names of the events that some relay will route. No relay declares any other name, so the `own` and `ordinary`
+   * rules delete such an event of a plain producer unrouted, unless a relay has claimed it. Default null: all.
    */
   readonly awaitedEvents?: readonly string[] | null | undefined;
   /** Keeps the events for which this returns false. */

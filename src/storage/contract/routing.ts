@@ -64,7 +64,7 @@ export interface UnroutedDelivery {
   /** The event's key, or null. */
   readonly orderKey: string | null;
   readonly availableAt: Instant;
-  /** Whether it is due, and nobody is running it. */
+  /** Whether the delivery is due, and no worker holds its lease. */
   readonly isClaimable: boolean;
   /** Whether it has neither failed nor lost a lease. */
   readonly isUntried: boolean;
@@ -82,8 +82,6 @@ export interface UnroutedSearch {
 
 /** The reads of events that wait to be routed. */
 export interface StorageRouting {
-  /** Whether any event waits to be routed. Reading the pauses usually tells that without this statement. */
-  hasUnrouted(): Promise<boolean>;
   /** Returns the oldest `limit` claimable deliveries of each event name, in any order, except those of some keys. */
   claimable(search: UnroutedSearch, limit: number, exceptKeys: readonly string[]): Promise<UnroutedDelivery[]>;
   /** Returns the owed deliveries of these keys, up to and including the id `lastId`, in any order. */

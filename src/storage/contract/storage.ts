@@ -381,9 +381,9 @@ export interface Storage<Client = unknown> {
   /**
    * Records that this process registers these receivers, so that other processes do not orphan their deliveries.
    *
-   * @returns with `findsOrphans`, those that have orphaned deliveries. If a wrapper returns nothing, any of them may.
+   * @returns with `findsOrphans`, those that have orphaned deliveries.
    */
-  announce(announcement: Announcement): Promise<readonly string[] | void>;
+  announce(announcement: Announcement): Promise<readonly string[]>;
 
   /**
    * Makes deliveries owed again, in one transaction. Settled ones become due now, or later if the request says so,

@@ -47,14 +47,6 @@ export function routingOn(runner: Runner): StorageRouting {
   }
 
   return {
-    async hasUnrouted() {
-      const [row] = await new Reader(runner, WHAT, "relay").rows({
-        sql: (columns) => sql`select ${columns}`,
-        columns: { hasUnrouted: flag(hasUnroutedEvents(db)) },
-      });
-      return row!.hasUnrouted;
-    },
-
     claimable(search, limit, exceptKeys) {
       const isWanted = exceptKeys.length === 0
         ? raw("true")

@@ -94,7 +94,7 @@ export const keepAliveCases: Cases = {
   "the host waits for the announcement of a fire and of deliverPending": async (given) => {
     for (const handle of [(outbox: Outbox) => given.fire(outbox, order()), deliverPending]) {
       const [host, held] = [new Host(), gate()];
-      const storage = given.changed({ announce: held.pass });
+      const storage = given.changed({ announce: () => held.pass().then(() => []) });
       const outbox = given.outbox([onOrder("mail")], { storage, settings: host.settings });
       await assertWaitsFor(given, await host.serve(() => handle(outbox)), held);
     }

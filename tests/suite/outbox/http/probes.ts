@@ -54,7 +54,7 @@ export const probeCases: Cases = {
     const storage = given.changed({
       announce: async (announcement) => {
         await hangs.promise;
-        await given.storage.announce(announcement);
+        return await given.storage.announce(announcement);
       },
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage, settings: { poll: { seconds: 30 } } });
@@ -73,7 +73,7 @@ export const probeCases: Cases = {
   "/livez passes a late loop only while the database reports a lock": aboutTime(async (given) => {
     const hangs = Promise.withResolvers<void>();
     let isLocked = true;
-    const overrides = { announce: () => hangs.promise, isFileLocked: () => isLocked };
+    const overrides = { announce: () => hangs.promise.then(() => []), isFileLocked: () => isLocked };
     const storage = given.changed(overrides);
     const outbox = given.outbox([onOrder("stock")], { storage });
     const app = patientHealthApp(outbox);

@@ -198,20 +198,6 @@ export const orphanCases: Cases = {
     assert.deepEqual(await given.outcomes(), ["mail pending 0", "encode succeeded 1"]);
   },
 
-  "a wrapper whose announce returns nothing still reopens orphans": async (given) => {
-    const before = given.outbox([onOrder("mail")]);
-    await given.fire(before, order());
-    await orphanAll(given, before, 1);
-    const storage = given.changed({
-      announce: async (announcement) => void await given.storage.announce(announcement),
-    });
-    const outbox = given.outbox([onOrder("mail")], { storage });
-    await deliverPending(outbox);
-    await backgroundWork(outbox);
-    await deliverPending(outbox);
-    assert.deepEqual(await given.outcomes(), ["mail succeeded 1"]);
-  },
-
   "an unknown receiver's row is orphaned after the grace period": async (given) => {
     const process = await removed(given);
     assert.deepEqual(await living(process, 14), { succeeded: 1 });

@@ -288,6 +288,7 @@ export const relayCases: Cases = {
         announce: async () => {
           announcing = true;
           await answers.promise;
+          return [];
         },
       });
       const outbox = given.outbox([onOrder("stock")], { storage });
