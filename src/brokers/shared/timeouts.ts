@@ -11,6 +11,8 @@ export const timeouts = {
   pingMs: 5_000,
   /** A connection that takes longer to open, or to answer a ping, is replaced. */
   silenceMs: 20_000,
+  /** A node that answers, but gets no work done for this long, is left for another. Longer than an election takes. */
+  stallMs: 15_000,
   redisReplyMs: 8_000,
   /** A NATS pull is lost with its connection, and is repeated only when it expires. */
   natsPullMs: 30_000,

@@ -182,5 +182,8 @@ export class Application implements AsyncDisposable {
 function withAddresses(example: string, hosts: readonly Host[]): string {
   const addresses = /"[a-z]+([123])(:|", port: )\d+/g;
   if (example.match(addresses)?.length !== 3) throw new Error(`Expected three addresses in:\n${example}`);
-  return example.replace(addresses, (_, position, separator) => `"127.0.0.1${separator}${hosts[position - 1]!.port}`);
+  return example.replace(addresses, (_, position, separator) => {
+    const { machine, port } = hosts[position - 1]!;
+    return `"${machine.address}${separator}${port}`;
+  });
 }

@@ -3,11 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import type { Machine, Network } from "../network.ts";
 import type { ServerProcess } from "../server_process.ts";
 
 /** One machine of a cluster. Its servers fail together. */
 export interface Host {
-  /** The port that clients are given, on 127.0.0.1. */
+  readonly machine: Machine;
+  /** The port that clients are given. */
   readonly port: number;
   readonly servers: readonly ServerProcess[];
 }
@@ -30,15 +32,14 @@ export interface Cluster extends AsyncDisposable {
    * majority, as the guide warns. Call it when nothing is being published.
    */
   readonly divergence?: (() => Promise<number>) | undefined;
-  /** Cuts the links between a host and the others until the result is called. Clients still reach every host. */
-  isolate?(host: Host): () => void;
 }
 
 /** A kind of cluster, and the example for it in the guide to brokers. */
 export interface ClusterKind {
   /** The heading above the example. */
   readonly name: string;
-  start(): Promise<Cluster>;
+  /** By default, every host is on this machine. */
+  start(options?: { readonly network?: Network }): Promise<Cluster>;
   /** The example's code, if it cannot run as the guide has it. */
   example?(): string;
   /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
@@ -52,6 +53,14 @@ export function clusterFolder(cleanup: AsyncDisposableStack): string {
   const folder = mkdtempSync(join(tmpdir(), "owed-cluster-"));
   cleanup.defer(() => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   return folder;
+}
+
+export function addMachines(network: Network, count: number): Promise<Machine[]> {
+  return Promise.all(Array.from({ length: count }, () => network.addMachine()));
+}
+
+export function addressOf({ machine, port }: Host): string {
+  return `${machine.address}:${port}`;
 }
 
 export function freePorts(count: number): Promise<number[]> {

@@ -4,8 +4,17 @@ import { join } from "node:path";
 import { type JetStreamManager, jetstreamManager, type StreamState } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
 import { installPackage } from "../../support/debian.ts";
+import { SINGLE_MACHINE } from "../network.ts";
 import { ServerProcess } from "../server_process.ts";
-import { clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
+import {
+  addMachines,
+  addressOf,
+  clusterFolder,
+  type ClusterKind,
+  freePorts,
+  type Host,
+  waitForCluster,
+} from "./cluster.ts";
 
 const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats-server" };
 const STREAM = "facts";
@@ -17,38 +26,42 @@ function isBefore211(): boolean {
 /** Three servers with JetStream. Each is named after its port. */
 export const natsCluster: ClusterKind = {
   name: "NATS cluster",
-  async start() {
+  async start({ network = SINGLE_MACHINE } = {}) {
     installPackage(NATS);
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);
     const [ports, routePorts, httpPorts] = [await freePorts(3), await freePorts(3), await freePorts(3)];
-    const routes = JSON.stringify(routePorts.map((port) => `nats://127.0.0.1:${port}`));
-    const hosts = ports.map((port, index): Host => {
+    const machines = await addMachines(network, 3);
+    const routes = JSON.stringify(machines.map(({ address }, index) => `nats://${address}:${routePorts[index]}`));
+    const monitors = machines.map(({ address }, index) => `http://${address}:${httpPorts[index]}`);
+    const hosts = machines.map((machine, index): Host => {
+      const port = ports[index]!;
       const path = join(folder, `${port}.conf`);
       writeFileSync(
         path,
         `server_name: "${port}"
-        listen: "127.0.0.1:${port}"
-        http: "127.0.0.1:${httpPorts[index]}"
+        listen: "${machine.address}:${port}"
+        http: "${machine.address}:${httpPorts[index]}"
         jetstream { store_dir: "${folder}/${port}" }
-        cluster { name: test, listen: "127.0.0.1:${routePorts[index]}", routes: ${routes} }\n`,
+        cluster { name: test, listen: "${machine.address}:${routePorts[index]}", routes: ${routes} }\n`,
       );
-      const server = new ServerProcess({ program: NATS.program, args: ["-c", path], logPath: `${path}.log` });
+      const command = { program: NATS.program, args: ["-c", path], logPath: `${path}.log` };
+      const server = new ServerProcess(machine.place(command));
       cleanup.use(server).start();
-      return { port, servers: [server] };
+      return { machine, port, servers: [server] };
     });
 
     const untilServersAreHealthy = async () => {
-      for (const port of httpPorts) {
+      for (const monitor of monitors) {
         await waitForCluster("a server to be healthy", async () => {
-          const response = await fetch(`http://127.0.0.1:${port}/healthz`);
+          const response = await fetch(`${monitor}/healthz`);
           return (await response.json()).status === "ok";
         });
       }
     };
     const ask = <T>(what: string, question: (manager: JetStreamManager) => Promise<T>) =>
       waitForCluster(what, async () => {
-        const connection = await connect({ servers: `127.0.0.1:${ports[0]}` });
+        const connection = await connect({ servers: addressOf(hosts[0]!) });
         return await jetstreamManager(connection).then(question).finally(() => connection.close());
       });
     const leaderName = () =>
@@ -58,7 +71,7 @@ export const natsCluster: ClusterKind = {
       });
     const divergence = async () => {
       const counts = await waitForCluster("every replica to have the last message", async () => {
-        const states = await Promise.all(httpPorts.map(localStreamState));
+        const states = await Promise.all(monitors.map(localStreamState));
         return new Set(states.map(({ last_ts }) => last_ts)).size === 1
           ? states.map(({ messages }) => messages)
           : undefined;
@@ -96,8 +109,8 @@ export const natsCluster: ClusterKind = {
 };
 
 /** One server's own copy of the stream. A client is only told about the leader's. */
-async function localStreamState(httpPort: number): Promise<StreamState> {
-  const response = await fetch(`http://127.0.0.1:${httpPort}/jsz?accounts=true&streams=true`);
+async function localStreamState(monitor: string): Promise<StreamState> {
+  const response = await fetch(`${monitor}/jsz?accounts=true&streams=true`);
   const [account] = (await response.json()).account_details;
   return account.stream_detail.find(({ name }: { name: string }) => name === STREAM).state;
 }

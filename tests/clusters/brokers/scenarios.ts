@@ -1,6 +1,7 @@
 /** The faults that every broker's cluster is put through. Each test starts its own cluster. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { type Network, SINGLE_MACHINE } from "../network.ts";
 import { Application } from "./application.ts";
 import { checkGuarantees } from "./checker.ts";
 import type { Cluster, ClusterKind, Host } from "./cluster.ts";
@@ -32,12 +33,12 @@ export interface Scenario {
 /** Replaces Bun's limit for a test. A scenario has many waits, and each has a limit of its own. */
 export const SCENARIO_LIMIT = { timeout: 15 * 60_000 };
 /** The causes that are true of a cluster without a majority. Which one a client meets depends on its node. */
-const NO_MAJORITY = "(no connection|no reply|connection lost|read-only or offline)";
+export const NO_MAJORITY = "(no connection|no reply|connection lost|read-only or offline)";
 /**
  * A Kafka node that outlives the others still answers, and refuses its own partitions' writes. `check` reports that
  * only after a minute (W015), which the scenarios do not wait for.
  */
-const REFUSED_TOPIC = /topic .* is unavailable .*(too few replicas are in sync|a partition is offline)/;
+export const REFUSED_TOPIC = /topic .* is unavailable .*(too few replicas are in sync|a partition is offline)/;
 
 const killLeader: Scenario = {
   title: "works on while the leader is dead",
@@ -113,8 +114,9 @@ export function clusterSuite(kind: ClusterKind, scenarios: readonly Scenario[] =
 export async function runScenario(
   kind: ClusterKind,
   { listsFollowerFirst, play }: Omit<Scenario, "title">,
+  network: Network = SINGLE_MACHINE,
 ): Promise<void> {
-  await using cluster = await kind.start();
+  await using cluster = await kind.start({ network });
   await using running = await Application.create(kind, cluster);
   await using late = await Application.create(kind, cluster);
   const leader = await cluster.leaderOf(running.topic);
@@ -146,7 +148,7 @@ export async function runScenario(
 }
 
 /** Waits until the running application has got past the fault. Then the late one must start and work too. */
-async function untilBothProgress({ running, late, listed }: Scene): Promise<void> {
+export async function untilBothProgress({ running, late, listed }: Scene): Promise<void> {
   await running.untilProgress();
   late.start("publisher", listed);
   late.startFiring();

@@ -4,7 +4,16 @@ import { join } from "node:path";
 import { after } from "node:test";
 import { type Admin, Kafka, logLevel } from "kafkajs";
 import { kafkaCommand, QUICK_START_FLAGS, runKafkaTool } from "../../support/kafka_programs.ts";
-import { type Cluster, clusterFolder, freePorts, type Host, waitForCluster } from "../brokers/cluster.ts";
+import {
+  addMachines,
+  addressOf,
+  type Cluster,
+  clusterFolder,
+  freePorts,
+  type Host,
+  waitForCluster,
+} from "../brokers/cluster.ts";
+import { type Network, SINGLE_MACHINE } from "../network.ts";
 import { ServerProcess } from "../server_process.ts";
 
 const CLUSTER_ID = "b3dlZC10ZXN0LWthZmthMQ";
@@ -14,6 +23,8 @@ export const PARTITIONS = 4;
 export interface KraftOptions {
   /** The number of nodes. Default 3. */
   readonly size?: number;
+  /** By default, every node is on this machine. */
+  readonly network?: Network;
   /** Further server properties. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
   /** Adds a listener named `SECURED` with this protocol. The test's own requests keep using the open one. */
@@ -45,13 +56,14 @@ export async function startKraft(options: KraftOptions = {}): Promise<Kraft> {
   await using cleanup = new AsyncDisposableStack();
   const folder = clusterFolder(cleanup);
   const [ports, controllerPorts, securedPorts] = [await freePorts(size), await freePorts(size), await freePorts(size)];
-  const paths = ports.map((port, index) => {
-    const secured = securedProtocol ? `,SECURED://127.0.0.1:${securedPorts[index]}` : "";
-    const listeners = `OPEN://127.0.0.1:${port}${secured}`;
+  const machines = await addMachines(options.network ?? SINGLE_MACHINE, size);
+  const paths = machines.map(({ address }, index) => {
+    const secured = securedProtocol ? `,SECURED://${address}:${securedPorts[index]}` : "";
+    const listeners = `OPEN://${address}:${ports[index]}${secured}`;
     return writeProperties(join(folder, `${index + 1}.properties`), {
       "node.id": index + 1,
-      "controller.quorum.voters": controllerPorts.map((voter, i) => `${i + 1}@127.0.0.1:${voter}`).join(),
-      "listeners": `${listeners},CONTROLLER://127.0.0.1:${controllerPorts[index]}`,
+      "controller.quorum.voters": controllerPorts.map((voter, i) => `${i + 1}@${machines[i]!.address}:${voter}`).join(),
+      "listeners": `${listeners},CONTROLLER://${address}:${controllerPorts[index]}`,
       "advertised.listeners": listeners,
       "listener.security.protocol.map": `OPEN:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURED:${securedProtocol ?? "PLAINTEXT"}`,
       "log.dirs": join(folder, `${index + 1}`),
@@ -64,11 +76,12 @@ export async function startKraft(options: KraftOptions = {}): Promise<Kraft> {
   );
   const hosts = paths.map((path, index): Host => {
     const command = kafkaCommand("kafka-server-start.sh", [path], [...javaFlags, "-Dlog4j2.level=WARN"]);
-    const server = cleanup.use(new ServerProcess({ ...command, logPath: `${path}.log` }));
+    const machine = machines[index]!;
+    const server = cleanup.use(new ServerProcess(machine.place({ ...command, logPath: `${path}.log` })));
     server.start();
-    return { port: ports[index]!, servers: [server] };
+    return { machine, port: ports[index]!, servers: [server] };
   });
-  const brokers = ports.map((port) => `127.0.0.1:${port}`);
+  const brokers = hosts.map(addressOf);
 
   /** Each node answers from its own copy of the metadata, so all of them are asked. */
   async function untilEveryNodeSays(what: string, question: (admin: Admin) => Promise<boolean>): Promise<void> {
@@ -89,7 +102,7 @@ export async function startKraft(options: KraftOptions = {}): Promise<Kraft> {
   return {
     hosts,
     brokers,
-    securedBrokers: securedPorts.map((port) => `127.0.0.1:${port}`),
+    securedBrokers: machines.map(({ address }, index) => `${address}:${securedPorts[index]}`),
     administer: (work) => administer(brokers, work),
     async createTopic(topic, { partitions = PARTITIONS, config = {} } = {}) {
       const configEntries = Object.entries(config).map(([name, value]) => ({ name, value: `${value}` }));

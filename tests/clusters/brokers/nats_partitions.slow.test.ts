@@ -1,0 +1,4 @@
+import { natsCluster } from "./nats_cluster.ts";
+import { partitionSuite } from "./partitions.ts";
+
+partitionSuite(natsCluster);
