@@ -5,8 +5,9 @@ import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import { encodeHeader } from "../../messaging/cloud_event.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { beforeSending, blameFor, type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
+import { logger } from "../../util/log.ts";
 import { causeOf } from "./causes.ts";
-import { ping } from "./connection.ts";
+import { Failover, ping } from "./connection.ts";
 import {
   declareStream,
   encodeToken,
@@ -53,6 +54,7 @@ export interface NatsBrokerOptions extends LossOptions {
   readonly name?: string;
 }
 
+const log = logger(["publishing"]);
 const OPTIONS = ["headers", "stream", "subjectPrefix", "replicas", "duplicateWindow", "name", "acceptLoss"];
 const TOO_LARGE_FOR_STREAM = 10054;
 const OTHER_STREAM = 10060;
@@ -137,6 +139,7 @@ class Sender {
   readonly #settings: StreamSettings;
   readonly #name: string;
   readonly #guard: LossGuard;
+  readonly #failover: Failover;
   readonly #ready = new ServerState(() => this.#prepare());
   #client: Ready | undefined;
   /** The client, from its last test of the connection until a send fails. */
@@ -149,17 +152,21 @@ class Sender {
     this.#settings = settings;
     this.#name = name;
     this.#guard = guard;
+    this.#failover = new Failover("publishing", name, log);
   }
 
   /** Preserves call order. */
   async send(outgoing: Outgoing, signal: AbortSignal): Promise<void> {
     const client = await this.#ready.get();
     if (signal.aborted) return;
+    const since = performance.now();
     try {
       const ack = await client.publish(...outgoing);
       // A cluster of NATS 2.10 remembers the id of a message that it failed to store, as when its stream was full.
       if (ack?.seq === 0) throw new Error("NATS takes it for a duplicate until its duplicate window has passed");
+      this.#failover.onProgress();
     } catch (error) {
+      this.#failover.onFailure(client, error, since);
       if (hasNoResponders(error) || isUnanswered(error)) this.#distrust(client, error);
       throw error;
     }
@@ -208,7 +215,9 @@ class Sender {
     const { stream } = this.#settings;
     // Skip the API check: a user who may publish may lack permission to read account info.
     const { streams } = await client.jetstreamManager(false);
+    const since = performance.now();
     const config = await declareStream(streams, this.#settings).catch((error) => {
+      this.#failover.onFailure(client, error, since);
       if (!isLookupDenied(error)) throw error;
       this.#guard.skip(`read the settings of the stream "${stream}"`, describeClientError(error));
     });

@@ -1,12 +1,16 @@
 import { failureCauseOf } from "../../util/failure_policy.ts";
+import type { Logger } from "../../util/log.ts";
+import { describeClientError } from "../shared/errors.ts";
+import { StallWatch } from "../shared/stall_watch.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";
+import { causeOf } from "./causes.ts";
 import { isClosed } from "./stream.ts";
 
 /** The connection of a JetStream client. It is private there, and a wrapper may lack it. */
 interface Connection {
   rtt?(): Promise<number>;
   reconnect?(): Promise<void>;
-  readonly info?: { readonly version?: string };
+  readonly info?: { readonly version?: string; readonly cluster?: string; readonly server_id?: string };
   /** The server's last error, which is all that the client keeps of its failed reconnects. It is never cleared. */
   readonly protocol?: { readonly lastError?: unknown };
 }
@@ -29,6 +33,38 @@ export async function ping(client: object): Promise<void> {
   } catch (error) {
     if (failureCauseOf(error) === "noReply") await connection.reconnect?.();
     throw isClosed(error) ? error : recentServerError(client) ?? error;
+  }
+}
+
+/** Moves a client to another server of its cluster while JetStream does none of its work. */
+export class Failover {
+  readonly #work: string;
+  readonly #stalls: StallWatch;
+  /** The server that the client was last told to leave, and when. */
+  #left: { readonly server: string | undefined; readonly at: number } | undefined;
+
+  constructor(work: string, broker: string, log: Logger) {
+    this.#work = work;
+    this.#stalls = new StallWatch(broker, log);
+  }
+
+  onProgress(): void {
+    this.#stalls.onProgress(this.#work);
+    this.#left = undefined;
+  }
+
+  /** @param since when the failed request began, by `performance.now()` */
+  onFailure(client: object, error: unknown, since: number): void {
+    const connection = connectionOf(client);
+    const cause = causeOf(error);
+    if (!connection?.info?.cluster || (cause !== "noReply" && cause !== "readOnly")) return;
+    const server = connection.info.server_id;
+    // The client's first reconnect often returns to the same server.
+    const isBack = this.#left !== undefined && this.#left.server === server && this.#left.at < since;
+    if (!isBack && !this.#stalls.onSetback(this.#work, { reason: describeClientError(error), since })) return;
+    this.#left = isBack ? undefined : { server, at: performance.now() };
+    // It fails only on a closed connection, which the next request reports.
+    connection.reconnect?.().catch(() => {});
   }
 }
 

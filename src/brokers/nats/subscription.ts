@@ -22,7 +22,7 @@ import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { withFailureCause } from "../../util/failure_policy.ts";
 import { causeOf } from "./causes.ts";
-import { ping, recentServerError, serverVersion } from "./connection.ts";
+import { Failover, ping, recentServerError, serverVersion } from "./connection.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
@@ -99,6 +99,7 @@ export function natsSubscription(
     async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
       let hasStarted = false;
       let current: NatsSubscriptionClient | undefined;
+      const failover = new Failover("consuming", "NATS", log);
       const consumeUntilClosed = async (status: SubscriptionStatus) => {
         const ended = new AbortController();
         try {
@@ -109,10 +110,12 @@ export function natsSubscription(
           if (hasStarted) await ping(current);
           const declared = await declare(current, settings, queues, ackWaitMs);
           hasStarted = true;
+          failover.onProgress();
           status.up();
           void watch(current, status, ended.signal);
           await consume(declared, { receive, concurrency, signal, ackWaitMs });
         } catch (error) {
+          if (current) failover.onFailure(current, error, performance.now());
           if (!isClosed(error)) throw error;
           // The client closes for good once its credentials are rejected twice, and then says only that it is closed.
           const reason = current && recentServerError(current);

@@ -67,11 +67,11 @@ export class Application implements AsyncDisposable {
 
   /** Starts a worker whose client lists the first three of these hosts, in this order. */
   start(role: Role, hosts: readonly Host[], edit = (example: string) => example): StartedProcess {
-    const { name, example } = this.#kind;
+    const { name, example, inListedOrder = (code) => code } = this.#kind;
     const { path } = this.#cleanup.use(
       example ? writeModule(example()) : writeExample("docs/messaging/brokers.md", name),
     );
-    writeFileSync(path, edit(withAddresses(readFileSync(path, "utf8"), hosts)));
+    writeFileSync(path, edit(inListedOrder(withAddresses(readFileSync(path, "utf8"), hosts))));
     const args = [role, path, this.database.url, this.database.schema];
     // Under NODE_ENV=test, owed prints nothing by default, and kafkajs retries differently.
     const env = { NODE_ENV: "production", OWED_LOG: "warning" };

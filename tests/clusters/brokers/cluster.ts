@@ -42,6 +42,8 @@ export interface ClusterKind {
   start(options?: { readonly network?: Network }): Promise<Cluster>;
   /** The example's code, if it cannot run as the guide has it. */
   example?(): string;
+  /** Changes the example so that its client connects to the first listed host, if it would choose one at random. */
+  inListedOrder?(example: string): string;
   /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
   readonly clientOutageLog?: RegExp;
   /** Whether the guide warns that a crash of the leader loses the messages that it had not replicated. */

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -26,6 +27,10 @@ function isBefore211(): boolean {
 /** Three servers with JetStream. Each is named after its port. */
 export const natsCluster: ClusterKind = {
   name: "NATS cluster",
+  inListedOrder(example) {
+    assert.ok(example.includes("connect({ servers,"));
+    return example.replace("connect({ servers,", "connect({ servers, noRandomize: true,");
+  },
   async start({ network = SINGLE_MACHINE } = {}) {
     installPackage(NATS);
     await using cleanup = new AsyncDisposableStack();
