@@ -55,10 +55,9 @@ export class Failover {
 
   /** @param since when the failed request began, by `performance.now()` */
   onFailure(client: object, error: unknown, since: number): void {
-    const connection = connectionOf(client);
-    const cause = causeOf(error);
-    if (!connection?.info?.cluster || (cause !== "noReply" && cause !== "readOnly")) return;
-    const server = connection.info.server_id;
+    if (!mayLackMajority(client, error)) return;
+    const connection = connectionOf(client)!;
+    const server = connection.info!.server_id;
     // The client's first reconnect often returns to the same server.
     const isBack = this.#left !== undefined && this.#left.server === server && this.#left.at < since;
     if (!isBack && !this.#stalls.onSetback(this.#work, { reason: describeClientError(error), since })) return;
@@ -66,6 +65,11 @@ export class Failover {
     // It fails only on a closed connection, which the next request reports.
     connection.reconnect?.().catch(() => {});
   }
+}
+
+/** Whether the client is on a cluster, and the error is what a server without a majority causes. */
+export function mayLackMajority(client: object, error: unknown): boolean {
+  return Boolean(connectionOf(client)?.info?.cluster) && ["noReply", "readOnly"].includes(causeOf(error));
 }
 
 /** The server's last error since the last successful ping, if any. It explains why the client could not reconnect. */

@@ -22,11 +22,13 @@ import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
 import { withFailureCause } from "../../util/failure_policy.ts";
 import { causeOf } from "./causes.ts";
-import { Failover, ping, recentServerError, serverVersion } from "./connection.ts";
+import { Failover, mayLackMajority, ping, recentServerError, serverVersion } from "./connection.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 const log = logger(["consuming"]);
 const MAX_NAME_LENGTH = 128;
+/** Enough for a worker that starts on a cut-off server to get to another. They take about a minute. */
+const MAX_TRIES_AT_STARTUP = 8;
 
 /** The required part of the client returned by `jetstream(connection)` in `@nats-io/jetstream`. */
 export interface NatsSubscriptionClient {
@@ -132,6 +134,8 @@ export function natsSubscription(
         onReady,
         onOutage,
         causeOf,
+        isTransient: (error, failures) =>
+          failures < MAX_TRIES_AT_STARTUP && current !== undefined && mayLackMajority(current, error),
         fatalReason: (error) => isClosed(error) && !canReopen ? wasClosed : undefined,
       });
     },

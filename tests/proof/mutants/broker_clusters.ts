@@ -1,9 +1,19 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const STALLED = "tests/brokers/rabbitmq/stalled_topic.test.ts";
+const STALL_WATCH = "tests/core/publishing/stall_watch.test.ts";
 
-/** Mutants of the code that gets past a silent node of a Redis or RabbitMQ cluster. */
+/** Mutants of the code that gets past a silent or cut-off node of a broker's cluster. */
 export const brokerClusterMutants: readonly Mutant[] = [
+  ...mutantsOf("src/brokers/shared/stall_watch.ts", STALL_WATCH, [
+    ["stall: each node gets the whole time", "this.#movedAt = now;", "", "each further node"],
+    ["stall: progress ends it", "this.#stalls.delete(work);", "", "has made progress"],
+    ["stall: it is logged once", "stall.isLogged = true;", "", "one warning"],
+  ]),
+  ...mutantsOf("src/brokers/nats/connection.ts", STALL_WATCH, [
+    ["NATS: a client leaves a cut-off server", "connection.reconnect?.().catch(() => {});", "", "is left by"],
+    ["NATS: a single server is kept", "Boolean(connectionOf(client)?.info?.cluster) && ", "", "not in a cluster"],
+  ]),
   ...mutantsOf("src/brokers/redis/broker.ts", "tests/clusters/brokers/redis_cluster.test.ts", [
     ["Redis Cluster: the publisher leaves a silent primary", "await refreshSlots(client);", "", "leader is frozen"],
   ]),
