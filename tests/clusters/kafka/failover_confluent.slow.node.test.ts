@@ -1,24 +1,14 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { worker } from "../../brokers/suite.ts";
-import { confluentClientPath } from "../../support/confluent.ts";
-import { readText } from "../../support/source_files.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { clusterSuite, SCENARIO_LIMIT } from "../brokers/scenarios.ts";
 import { confluent } from "./clients.ts";
+import { confluentCluster } from "./confluent_cluster.ts";
 import { startKraft } from "./kraft.ts";
 import { expectReceived, placeWithTopic, publishNumbers, withOutages } from "./workload.ts";
 
-const HEADING = "Kafka with Confluent's client";
-
-/** The guide has it as JavaScript, because the client is not among this project's packages. */
-function example(): string {
-  const section = readText("docs/messaging/brokers.md").split(`### ${HEADING}\n`)[1]!;
-  const code = /^```js\n([\s\S]*?)^```$/m.exec(section)![1]!;
-  return code.replace("@confluentinc/kafka-javascript", `${confluentClientPath()}/lib/index.js`);
-}
-
-clusterSuite({ name: HEADING, start: startKraft, example, clientOutageLog: /Connection refused/ });
+clusterSuite(confluentCluster);
 
 it(
   "a consumer of Confluent's client reports that its group is out of reach, and recovers",
