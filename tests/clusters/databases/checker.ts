@@ -1,6 +1,6 @@
 /** Compares what the application was told and has done with what the cluster holds. */
 import assert from "node:assert/strict";
-import type { DatabaseCluster, Row } from "./cluster.ts";
+import type { Database, Row } from "./cluster.ts";
 import type { Shop } from "./shop.ts";
 import { type Entry, idsOf } from "./shop/journal.ts";
 
@@ -18,7 +18,7 @@ const ascending = (ids: Iterable<number>): number[] => [...ids].sort((a, b) => a
 
 /** Drains the shop, reads the primary back, and asserts every guarantee. */
 export async function assertGuarantees(
-  cluster: DatabaseCluster,
+  cluster: Database,
   shop: Shop,
   discarded: Discarded = { orders: [], payments: [] },
 ): Promise<void> {

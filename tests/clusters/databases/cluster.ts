@@ -18,9 +18,19 @@ export interface Route {
 
 export type Row = Record<string, unknown>;
 
-/** What the scenarios need of a cluster. Disposal stops its servers and removes their data. */
-export interface DatabaseCluster extends AsyncDisposable {
+/** What the application and the checker need of a cluster. Disposal stops its servers and removes their data. */
+export interface Database extends AsyncDisposable {
   readonly routes: readonly Route[];
+  /** The table or view that also holds the deliveries that have succeeded. */
+  readonly allDeliveries: string;
+  /** Runs a statement on the primary, over a new connection that owed has no part in. */
+  query(sql: string): Promise<Row[]>;
+  /** The full name of a table of the application on this route. */
+  table(route: Route, name: string): string;
+}
+
+/** A cluster whose roles the scenarios change themselves. */
+export interface DatabaseCluster extends Database {
   readonly primary: DatabaseNode;
   /** The other servers, in the order of the URL if it lists them. */
   readonly followers: readonly DatabaseNode[];
@@ -28,12 +38,6 @@ export interface DatabaseCluster extends AsyncDisposable {
   readonly withoutFollowers: RegExp;
   /** What `owed check` reports then. */
   readonly findingWithoutFollowers: string;
-  /** The table or view that also holds the deliveries that have succeeded. */
-  readonly allDeliveries: string;
-  /** Runs a statement on the primary, over a new connection that owed has no part in. */
-  query(sql: string): Promise<Row[]>;
-  /** The full name of a table of the application on this route. */
-  table(route: Route, name: string): string;
   /** Moves the primary's role to a follower, without losing a commit. */
   switchOver(): Promise<void>;
   /** Replaces a primary that is dead, frozen or cut off, and resolves once the new one accepts writes. */

@@ -1,20 +1,11 @@
-import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import postgres from "postgres4";
 import { postgresUrls } from "../../support/databases.ts";
 import { type PostgresServer, startPostgres, startStandby } from "../../support/postgres_server.ts";
-import { readText } from "../../support/source_files.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { DatabaseCluster, DatabaseNode, Route, Row } from "./cluster.ts";
+import { createShopDatabase, manualRoutes, query, WITHOUT_STANDBY } from "./postgres_access.ts";
 import { freezeServer, signal } from "./signals.ts";
-
-/** The manual's URL for several hosts, with these servers in place of its own. */
-function manualUrl(servers: readonly PostgresServer[]): string {
-  const [, url] = /^DATABASE_URL='(postgres:.+)'$/m.exec(readText("docs/operations/maintenance.md")) ?? [];
-  assert.match(url ?? "", /@db1:5432,db2:5432\//);
-  return url!.replace("db1:5432,db2:5432", servers.map(({ port }) => `127.0.0.1:${port}`).join());
-}
 
 class PostgresNode implements DatabaseNode {
   readonly server: PostgresServer;
@@ -26,7 +17,7 @@ class PostgresNode implements DatabaseNode {
   }
 
   static async of(server: PostgresServer): Promise<PostgresNode> {
-    const [row] = await query(server, "postgres", "show data_directory");
+    const [row] = await query(addressOf(server), "postgres", "show data_directory");
     return new PostgresNode(server, String(row!.data_directory));
   }
 
@@ -55,7 +46,7 @@ class PostgresNode implements DatabaseNode {
   }
 
   query(text: string): Promise<Row[]> {
-    return query(this.server, "shop", text);
+    return query(addressOf(this.server), "shop", text);
   }
 
   /** Sets whether commits wait for a standby. */
@@ -69,19 +60,14 @@ class PostgresNode implements DatabaseNode {
   }
 }
 
-async function query({ port }: PostgresServer, database: string, text: string): Promise<Row[]> {
-  const sql = postgres(`postgres://postgres@127.0.0.1:${port}/${database}`, { max: 1, onnotice() {} });
-  try {
-    return [...await sql.unsafe(text)];
-  } finally {
-    await sql.end();
-  }
+function addressOf({ port }: PostgresServer): string {
+  return `127.0.0.1:${port}`;
 }
 
 /** A primary and a synchronous standby, which replicates through a proxy. It takes the steps of a failover manager. */
 export class PostgresCluster implements DatabaseCluster {
   readonly routes: readonly Route[];
-  readonly withoutFollowers = /commits wait for a synchronous standby/;
+  readonly withoutFollowers = WITHOUT_STANDBY;
   readonly findingWithoutFollowers = "D009";
   readonly allDeliveries = "every_delivery";
   readonly #resources: AsyncDisposableStack;
@@ -94,15 +80,13 @@ export class PostgresCluster implements DatabaseCluster {
     this.#standby = standby;
     this.#link = link;
     this.#resources = resources;
-    const url = manualUrl([primary.server, standby.server]);
-    this.routes = [{ name: "postgres3", driver: "postgres", url }, { name: "postgres4", driver: "postgres4", url }];
+    this.routes = manualRoutes([primary.server, standby.server].map(addressOf));
   }
 
   static async start(): Promise<PostgresCluster> {
     await using stack = new AsyncDisposableStack();
     const first = stack.use(await startPostgres(postgresUrls().at(-1)!.version, "replicated"));
-    await query(first, "postgres", "create role app login password 'secret'");
-    await query(first, "postgres", "create database shop owner app");
+    await createShopDatabase(addressOf(first));
     const link = stack.use(await tcpProxy(first.url));
     const second = stack.use(await startStandby({ ...first, url: link.url }));
     const [primary, standby] = [await PostgresNode.of(first), await PostgresNode.of(second)];

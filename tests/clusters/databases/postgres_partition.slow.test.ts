@@ -22,8 +22,7 @@ async function promoteInPartition(cluster: PostgresCluster, shops: Shops): Promi
     await shop.logged(cluster.withoutFollowers);
     await shop.assertFinding("D009");
     await shop.logged(/receiver ledger lost the connection/);
-    const since = shop.journal.slice(length);
-    assert.deepEqual(idsOf(since, "confirmed").filter((id) => idsOf(since, "begun").includes(id)), []);
+    shop.assertNothingConfirmedSince(length);
   });
   await cluster.failOver();
   await shops.each(async (shop) => {

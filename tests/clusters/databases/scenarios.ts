@@ -1,15 +1,15 @@
 /** The faults that every database cluster goes through, with one copy of the application on each of its routes. */
-import { it } from "node:test";
+import { it, type TestOptions } from "node:test";
 import { assertGuarantees } from "./checker.ts";
-import type { DatabaseCluster } from "./cluster.ts";
+import type { Database, DatabaseCluster } from "./cluster.ts";
 import { Shop } from "./shop.ts";
 
 /** The running copies of the application. */
 export class Shops {
   readonly all: readonly Shop[];
-  readonly #cluster: DatabaseCluster;
+  readonly #cluster: Database;
 
-  constructor(cluster: DatabaseCluster, all: readonly Shop[]) {
+  constructor(cluster: Database, all: readonly Shop[]) {
     this.#cluster = cluster;
     this.all = all;
   }
@@ -41,12 +41,13 @@ export class Shops {
 export type Scenario<Cluster = DatabaseCluster> = (cluster: Cluster, shops: Shops) => Promise<void>;
 
 /** Declares a test for each scenario, on a new cluster. A failure includes what the application has printed. */
-export function runScenarios<Cluster extends DatabaseCluster>(
+export function runScenarios<Cluster extends Database>(
   start: () => Promise<Cluster>,
   scenarios: Record<string, Scenario<Cluster>>,
+  options: Pick<TestOptions, "skip"> = {},
 ): void {
   for (const [title, scenario] of Object.entries(scenarios)) {
-    it(title, async () => {
+    it(title, options, async () => {
       await using cluster = await start();
       await using stack = new AsyncDisposableStack();
       const shops = new Shops(cluster, cluster.routes.map((route) => stack.use(new Shop(cluster, route))));
@@ -63,7 +64,8 @@ export function runScenarios<Cluster extends DatabaseCluster>(
 
 const PRIMARY_IS_GONE = /could not claim \(DatabaseUnreachable \((no connection|connection lost|no reply)/;
 /** A proxy may close the connection before the relay finds it slow. */
-const PRIMARY_IS_SILENT = /(still waiting to|could not) claim.*\(DatabaseUnreachable \((no reply|connection lost)/;
+export const PRIMARY_IS_SILENT =
+  /(still waiting to|could not) claim.*\(DatabaseUnreachable \((no reply|connection lost)/;
 
 /** Faults that end with another server as the primary, or with the same one restarted. */
 export const PRIMARY_FAULTS: Record<string, Scenario> = {

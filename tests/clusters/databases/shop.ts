@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { RELAY_READY, type StartedProcess, startProcess, whenReady } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import type { DatabaseCluster, Route } from "./cluster.ts";
+import type { Database, Route } from "./cluster.ts";
 import { type Effect, type Entry, idsOf, readJournal } from "./shop/journal.ts";
 import type { ShopSettings } from "./shop/outbox.ts";
 
@@ -16,7 +16,7 @@ const WEB = new URL("shop/web.ts", import.meta.url);
 /** One copy of the application in `shop/`, with its own tables: a web process and two relays. Disposal kills them. */
 export class Shop implements AsyncDisposable {
   readonly route: Route;
-  readonly #cluster: DatabaseCluster;
+  readonly #cluster: Database;
   readonly #folder = mkdtempSync(join(tmpdir(), "owed-shop-"));
   readonly #settings: ShopSettings;
   readonly #relays: StartedProcess[] = [];
@@ -27,7 +27,7 @@ export class Shop implements AsyncDisposable {
   /** When the fault began, as the log writes it. */
   #heldAt = "";
 
-  constructor(cluster: DatabaseCluster, route: Route) {
+  constructor(cluster: Database, route: Route) {
     this.#cluster = cluster;
     this.route = route;
     const [journalPath, holdPath] = [join(this.#folder, "journal"), join(this.#folder, "hold")];
@@ -114,6 +114,12 @@ export class Shop implements AsyncDisposable {
     const output = [...command.stdout, ...command.stderr].join("\n");
     assert.notEqual(code, 0, output);
     assert.match(output, new RegExp(id));
+  }
+
+  /** Asserts that no order was confirmed that began after the journal had this length. */
+  assertNothingConfirmedSince(length: number): void {
+    const since = this.journal.slice(length);
+    assert.deepEqual(idsOf(since, "confirmed").filter((id) => idsOf(since, "begun").includes(id)), []);
   }
 
   /** Stops new orders and payments, and waits until nothing is owed. The cluster has discarded `lostPayments`. */
