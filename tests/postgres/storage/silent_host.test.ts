@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
+import type { Socket } from "node:net";
 import { it } from "node:test";
 import postgres3 from "postgres";
 import { DatabaseUnreachable } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { postgresError, refusingProxy } from "../../support/refusing_proxy.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
@@ -32,6 +34,26 @@ for (const [version, driver] of Object.entries(postgresJsVersions)) {
       });
     const rows = await waitFor(select, { what: "a transaction on the second host" });
     assert.deepEqual([...rows!], [{ one: 1 }]);
+  });
+
+  it(`${version} gets past hosts that are shutting down`, async () => {
+    await using database = await freshDatabase();
+    const refusal = postgresError("57P03", "the database system is shutting down");
+    const refuse = (client: Socket): void => void client.once("data", () => client.end(refusal));
+    await using first = await refusingProxy(database.url, refuse);
+    await using second = await refusingProxy(database.url, refuse);
+    const hosts = [first, second, database].map(({ url }) => new URL(url).host);
+    const url = `${database.url.replace(hosts.at(-1)!, hosts.join())}?sslmode=disable&target_session_attrs=primary`;
+    // Each try has a new pool, as a relay's does.
+    const select = () => {
+      const storage = postgresStorage(url, { driver });
+      return storage.transaction(({ client }) => client`select 1 as one`).catch((error) => {
+        assert.ok(error instanceof DatabaseUnreachable, error);
+      }).finally(() => storage.close());
+    };
+    const rows = await waitFor(select, { what: "a transaction on the last host" });
+    assert.deepEqual([...rows!], [{ one: 1 }]);
+    assert.ok(first.refused > 0 && second.refused > 0);
   });
 }
 

@@ -29,6 +29,9 @@ export const databaseClusterMutants: readonly Mutant[] = [
   ...mutantsOf(`${POSTGRES_JS}/version3/mod.ts`, SILENT_HOST, [
     ["silent host: postgres.js 3 records a timeout", "  wrapClient: recordingSilentHosts,\n", "", "gets past"],
   ]),
+  ...mutantsOf(`${POSTGRES_JS}/version3/silent_hosts.ts`, SILENT_HOST, [
+    ["silent host: postgres.js 3 records a shutdown", "codeOf(error) === CANNOT_CONNECT_NOW", "false", "shutting down"],
+  ]),
   ...mutantsOf("src/storage/postgres/connection/url_source.ts", SILENT_HOST, [
     [
       "silent host: the order stays without a required role",

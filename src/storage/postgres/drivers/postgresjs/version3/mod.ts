@@ -4,7 +4,7 @@
  * - `query_patches.ts`: a rollback can pass for a commit, and a statement can be resent outside its transaction.
  * - `closed_sockets.ts`: COMMIT or ROLLBACK on a closed socket crashes the process.
  * - `unsent_queries.ts`: statements hang after the application has ended its transaction with plain SQL.
- * - `silent_hosts.ts`: of several hosts, one that does not answer is not skipped.
+ * - `silent_hosts.ts`: of several hosts, one that does not answer, or is starting or shutting down, is not skipped.
  * - `pool.ts`: there is no public way to close one connection, and `end()` misses connections that open later.
  *
  * These faults have no workaround:
