@@ -13,6 +13,7 @@ import { decideWithReruns } from "../../retry/reruns.ts";
 import type { Answer, Settlement } from "../../storage/contract/settlement.ts";
 import { blameOf } from "../../storage/connection/errors.ts";
 import { withDelayStart } from "../../storage/sql/settle.ts";
+import { withFailureCause } from "../../util/failure_policy.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { type Attempt, type AttemptTransaction, retryContextOf } from "../attempt/attempt.ts";
 import { withHistoryEntry } from "./attempt_history.ts";
@@ -86,7 +87,7 @@ function excuseFailure(core: Core, attempt: Attempt): void {
 async function commitInTime(core: Core, attempts: readonly Attempt[], transaction?: AttemptTransaction): Promise<void> {
   if (await completesWithin(commitAll(core, attempts, transaction), COMMIT_TIMEOUT_MS)) return;
   transaction?.abandon().catch(() => {});
-  const error = new Error(`No answer to the commit within ${COMMIT_TIMEOUT_MS} ms`);
+  const error = withFailureCause(new Error(`No answer to the commit within ${COMMIT_TIMEOUT_MS} ms`), "noReply");
   for (const attempt of attempts) markUnrecorded(attempt, error);
 }
 

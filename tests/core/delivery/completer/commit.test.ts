@@ -4,6 +4,7 @@ import type { DurableContext } from "../../../../src/delivery/executor/context.t
 import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import type { Acknowledgement, Storage } from "../../../../src/storage/contract/storage.ts";
+import { errorType } from "../../../../src/util/error_type.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
 import { turn } from "../../../support/wait_for.ts";
 import { VirtualTime } from "../../../support/virtual_time.ts";
@@ -47,7 +48,8 @@ describe("the end of an attempt", () => {
     assert.equal(concluded, false);
     await time.pass(1000);
     assert.equal(concluded, true);
-    assert.equal(attempt.outcome!.kind, "unrecorded");
+    assert.ok(attempt.outcome?.kind === "unrecorded");
+    assert.equal(errorType(attempt.outcome.error), "Error (no reply)");
     assert.deepEqual([attempt.settlement, attempt.answer, abandoned()], [null, undefined, 1]);
     assert.equal(time.timers, 0);
   });
