@@ -4,7 +4,6 @@ import { it } from "node:test";
 import { createOutbox, deliverPending, fire, receiver } from "../../../mod.ts";
 import { STATEMENTS_WORTH_A_LOGIN } from "../../../src/storage/postgres/connection/relay_pools.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { startStandby } from "../../support/postgres_server.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { Placed, untilWarned } from "./application.ts";
 import { Primary } from "./primary.ts";
@@ -12,8 +11,6 @@ import { Primary } from "./primary.ts";
 it("an event is not delivered before the standby has it, and the log says that the wait was cancelled", async () => {
   const logs = await recordLogs();
   await using primary = await Primary.start();
-  await using _standby = await startStandby(primary.server);
-  await primary.setStandbyNames("*");
   const { storage } = await primary.open("a bare URL");
   const mailed: number[] = [];
   await using outbox = createOutbox({
@@ -21,7 +18,7 @@ it("an event is not delivered before the standby has it, and the log says that t
     receivers: [receiver(Placed, "mail", ({ id }) => void mailed.push(id))],
   });
   await using _wait = primary.endingWait();
-  // Without a standby, this many claims would make the following ones asynchronous.
+  // These make the following claims asynchronous. The standby is named only afterwards, as Patroni does.
   for (let i = 0; i <= STATEMENTS_WORTH_A_LOGIN; i++) await deliverPending(outbox);
 
   const firing = outbox.transaction(async (tx) => {

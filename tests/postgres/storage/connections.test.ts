@@ -12,6 +12,7 @@ import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { SESSION_ENDED } from "../../support/database_errors.ts";
+import { MAY_SKIP_FLUSH } from "../../../src/storage/postgres/statements/fragments/session.ts";
 
 const show = {
   name: "show",
@@ -73,7 +74,7 @@ for (const { version, url } of postgresUrls()) {
       asked.push(options.options ?? "");
       return postgres(url, { ...options, onnotice: () => {} });
     }, { schema: "nowhere" });
-    const asynchronous = () => asked.filter((options) => options.includes("synchronous_commit=off")).length;
+    const asynchronous = () => asked.filter((options) => options.includes(MAY_SKIP_FLUSH)).length;
     const receivers = [{ key: "a", leaseMs: 1000 }];
     const claimUpToThreshold = async () => {
       for (let i = 0; i < STATEMENTS_WORTH_A_LOGIN; i++) {

@@ -62,8 +62,8 @@ export const standbyMutants: readonly Mutant[] = [
     ["Standby: claims are refused", `${GUARD}\n    const work =`, "const work =", NO_FURTHER_WRITE],
     ["Standby: other writes are refused", `${GUARD}\n    const pool =`, "const pool =", NO_FURTHER_WRITE],
   ]),
-  ...mutantsOf("src/storage/postgres/connection/relay_pools.ts", CANCELLED, [
-    ["Standby: claims wait for it", " && !this.#hasStandby", "", "is not delivered"],
+  ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", CANCELLED, [
+    ["Standby: claims wait for it", " and not ${HAS_SYNCHRONOUS_STANDBY}", "", "is not delivered"],
   ]),
   ...mutantsOf("src/consuming/execute.ts", OVERDUE, [
     [

@@ -12,7 +12,7 @@ export interface PoolSizes {
   readonly work: number;
   /** The relay pool whose commits wait for the WAL flush: lease renewals, settlements and ordered claims. */
   readonly synchronous: number;
-  /** The relay pool with `synchronous_commit=off`, for other claims. At 0 they use the synchronous pool. */
+  /** The relay pool whose commits may skip that wait, for other claims. At 0 they use the synchronous pool. */
   readonly asynchronous: number;
 }
 

@@ -10,7 +10,7 @@ import { NoAnswer, withDeadline } from "../../connection/deadline.ts";
 import { serverTimeoutOf } from "../../connection/driver_errors.ts";
 import { TRIM_INTERVAL_MS } from "../../connection/pool_trimmer.ts";
 import { SlotList } from "../../../util/slot_list.ts";
-import { flag, text } from "../../sql/columns.ts";
+import { text } from "../../sql/columns.ts";
 import type { Client, Parameter, Row, Statement } from "../drivers/client.ts";
 import {
   causeOf,
@@ -19,7 +19,7 @@ import {
   isStalePlan,
   isStartupOptionError,
 } from "../drivers/errors.ts";
-import { HAS_SYNCHRONOUS_STANDBY } from "../statements/fragments/session.ts";
+import { MAY_SKIP_FLUSH } from "../statements/fragments/session.ts";
 import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
 import { retrySerializationFailure } from "./retry.ts";
@@ -34,16 +34,6 @@ const PINNED =
   "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off " +
   "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000";
 
-/**
- * Commits without waiting for the WAL flush. A claim undone by a server crash is harmless: the row is still owed. An
- * outcome cannot survive without its claim, because the WAL is written in order.
- *
- * It is not used on a server with a synchronous standby. There, a restart or a cancel makes the commits visible that
- * were waiting for the standby. A synchronous claim returns only once the standby has those too, so that no event is
- * delivered that a failover can still lose.
- */
-const ASYNCHRONOUS = "-c synchronous_commit=off";
-
 /** Shows whether the start-up options reached the server. Some poolers drop them without an error. */
 const CHECK_PINNED = statement({
   name: "pinned",
@@ -51,7 +41,6 @@ const CHECK_PINNED = statement({
   columns: {
     enableSort: text("current_setting('enable_sort')"),
     lockTimeout: text("current_setting('lock_timeout')"),
-    hasStandby: flag(HAS_SYNCHRONOUS_STANDBY),
   },
 });
 
@@ -67,7 +56,7 @@ export const STATEMENTS_WORTH_A_LOGIN = 16;
 /** After a break of this length the count starts again, because idle connections may have been closed. */
 const BREAK_MS = 2 * TRIM_INTERVAL_MS;
 
-/** Whether COMMIT waits for the WAL flush. A server crash may undo an asynchronous commit. */
+/** Whether COMMIT waits for the WAL flush. An asynchronous statement must contain `SKIP_FLUSH`, which decides that. */
 export type CommitMode = "synchronous" | "asynchronous";
 
 /** Options of {@linkcode RelayPools}. */
@@ -102,8 +91,6 @@ export class RelayPools<Tx> {
   #isPinned = true;
   /** False if the application has set `lock_timeout`, and so wants a statement to fail after it. */
   #hasOwnLockTimeout = false;
-  /** Whether the server had a synchronous standby when the first session was checked. */
-  #hasStandby = false;
   #isClosed = false;
   /** The suffix of prepared statement names. Raising it makes the statements be prepared again. */
   #generation = 0;
@@ -155,7 +142,7 @@ export class RelayPools<Tx> {
     commit: CommitMode,
   ): Promise<readonly Row[]> {
     if (!this.#isChecked) await (this.#checking ??= this.#checkPinned().finally(() => this.#checking = undefined));
-    const mayBeAsynchronous = commit === "asynchronous" && this.#options.sizes.asynchronous > 0 && !this.#hasStandby;
+    const mayBeAsynchronous = commit === "asynchronous" && this.#options.sizes.asynchronous > 0;
     if (mayBeAsynchronous && this.#extendStreak() > STATEMENTS_WORTH_A_LOGIN) {
       try {
         return await this.#run(statement, parameters, commit);
@@ -203,7 +190,6 @@ export class RelayPools<Tx> {
     if (row?.enableSort !== "off") this.#unpin(undefined);
     if (!this.#isPinned) await this.#options.afterUnpinned();
     this.#hasOwnLockTimeout = row?.lockTimeout === RELAY_LOCK_TIMEOUT;
-    this.#hasStandby = row?.hasStandby === true;
     this.#isChecked = true;
   }
 
@@ -252,7 +238,7 @@ export class RelayPools<Tx> {
 
   #connect(commit: CommitMode): RelayPool<Tx> {
     if (this.#isClosed) throw new TypeError("Cannot use this storage: it was closed");
-    const options = commit === "synchronous" ? PINNED : `${PINNED} ${ASYNCHRONOUS}`;
+    const options = commit === "synchronous" ? PINNED : `${PINNED} ${MAY_SKIP_FLUSH}`;
     const client = this.#options.make({ max: this.#options.sizes[commit], ...this.#isPinned && { options } });
     const pool = { client, waiting: new SlotList<(error: unknown) => void>() };
     this.#pools.set(commit, pool);

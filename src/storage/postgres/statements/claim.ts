@@ -28,6 +28,7 @@ import {
 import { ctidsWithinBytes } from "./fragments/payload_bytes.ts";
 import { isNullWithoutIndex, withoutIndex } from "./fragments/planner.ts";
 import { forTarget, QUOTAS, quotasIn } from "./fragments/quotas.ts";
+import { SKIP_FLUSH } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 import { takeoverStatement } from "./takeover.ts";
@@ -88,6 +89,7 @@ export function claimStatements(owed: string) {
               update ${owed}.deliveries delivery
               set ${newClaim("delivery", { worker, now, leasedUntil })}
               where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+                and ${SKIP_FLUSH}
               returning delivery.*
             )
             select ${columns}
@@ -138,6 +140,7 @@ export function claimStatements(owed: string) {
               update ${owed}.deliveries delivery
               set ${newClaim("delivery", { worker, now, leasedUntil })}
               where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+                and ${SKIP_FLUSH}
               returning delivery.*
             )
             select ${columns}
@@ -186,6 +189,7 @@ export function claimStatements(owed: string) {
               update ${owed}.deliveries delivery
               set ${newClaim("delivery", { worker, now, leasedUntil })}
               where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+                and ${SKIP_FLUSH}
               returning delivery.*
             )
             select ${columns}
@@ -235,6 +239,7 @@ export function claimStatements(owed: string) {
               update ${owed}.deliveries delivery
               set ${newClaim("delivery", { worker, now, leasedUntil })}
               where delivery.ctid = any(${ctidsWithinBytes(owed, "locked", { maxBytes, limit })})
+                and ${SKIP_FLUSH}
               returning delivery.*
             )
             select ${columns}
@@ -269,6 +274,7 @@ export function claimStatements(owed: string) {
           update ${owed}.deliveries delivery
           set ${newClaim("delivery", { worker, now, leasedUntil: leaseEnd("delivery.receiver_key", { leases, now }) })}
           where delivery.id = any(array(select id from locked))
+            and ${SKIP_FLUSH}
           returning delivery.*
         )
         select ${columns}
@@ -301,6 +307,7 @@ export function claimStatements(owed: string) {
           update ${owed}.deliveries delivery
           set ${newClaim("delivery", { worker, now, leasedUntil: leaseEnd("delivery.receiver_key", { leases, now }) })}
           where delivery.id = any(array(select id from locked))
+            and ${SKIP_FLUSH}
           returning delivery.*
         )
         select ${columns}
@@ -328,6 +335,7 @@ export function claimStatements(owed: string) {
             available_at = case when ${isParked("delivery")} then ${now} else delivery.available_at end,
             ${REQUIRE_FAILURES_COLUMN}
           where ${isHeldByClaim("delivery", fence)}
+            and ${SKIP_FLUSH}
           returning delivery.*
         )
         select ${columns}

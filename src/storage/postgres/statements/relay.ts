@@ -1,4 +1,5 @@
 import { literal } from "../identifiers.ts";
+import { SKIP_FLUSH } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
@@ -24,7 +25,8 @@ export function relayStatements(owed: string) {
           )
         )
         insert into ${owed}.heartbeats (worker, seen_at, report)
-        values (${worker}, ${now}, ${report})
+        select ${worker}, ${now}, ${report}
+        where ${SKIP_FLUSH}
         on conflict (worker) do update
         set seen_at = excluded.seen_at, report = excluded.report`,
     }),
@@ -33,7 +35,7 @@ export function relayStatements(owed: string) {
     removeHeartbeat: statement({
       name: "remove_heartbeat",
       parameters: { worker: parameter.text },
-      sql: ({ worker }) => `delete from ${owed}.heartbeats where worker = ${worker}`,
+      sql: ({ worker }) => `delete from ${owed}.heartbeats where worker = ${worker} and ${SKIP_FLUSH}`,
     }),
 
     /** Returns a row if the migration that adds pauses has run. */

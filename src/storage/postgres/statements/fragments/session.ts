@@ -97,8 +97,32 @@ function lowerTimeout(setting: string, ms: string): string {
   return `set_config('${setting}', case when ${isShorter} then ${current} else ${ms} end, true)`;
 }
 
-/** Whether the server is set to hold each commit back until a standby has confirmed it. */
-export const HAS_SYNCHRONOUS_STANDBY = "current_setting('synchronous_standby_names') <> ''";
+/**
+ * Whether the server is set to hold each commit back until a standby has confirmed it. Without WAL senders it ignores
+ * the names. Never keep the answer: a cluster manager such as Patroni changes it after each failover.
+ */
+export const HAS_SYNCHRONOUS_STANDBY =
+  "(current_setting('synchronous_standby_names') <> '' and current_setting('max_wal_senders') <> '0')";
+
+/** The start-up option of the sessions in which `SKIP_FLUSH` has an effect. They run only single statements. */
+export const MAY_SKIP_FLUSH = "-c owed.may_skip_flush=on";
+
+/**
+ * A condition that is always true, and lets its statement commit without waiting for the WAL flush. A claim undone by a
+ * server crash is harmless: the row is still owed. An outcome cannot survive without its claim, because the WAL is
+ * written in order.
+ *
+ * It has no effect while the server has a synchronous standby. There, a restart or a cancel makes the commits visible
+ * that were waiting for the standby. A synchronous claim returns only once the standby has those too, so that no event
+ * is delivered that a failover can still lose.
+ */
+export const SKIP_FLUSH = `(
+  select case
+    when current_setting('owed.may_skip_flush', true) = 'on' and not ${HAS_SYNCHRONOUS_STANDBY}
+      then set_config('synchronous_commit', 'off', true) = 'off'
+    else true
+  end
+)`;
 
 /**
  * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe
