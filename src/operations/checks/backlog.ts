@@ -10,7 +10,14 @@ import type { HealthRecord } from "../../storage/contract/records.ts";
 import { dueTargets } from "../inspect/due_targets.ts";
 import { storedDeliveries } from "../inspect/list_deliveries.ts";
 import { activeIn, describePause, type Pause, pausedUntilMs, resumeCommandFor } from "../pause.ts";
-import { describeWait, type LiveRelay, type LiveWorker, liveWorkers, outagesOf } from "../monitor/workers.ts";
+import {
+  describeWait,
+  type LiveRelay,
+  type LiveWorker,
+  liveWorkers,
+  outagesOf,
+  receiversOfLostRelays,
+} from "../monitor/workers.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 import { owedCommand, shellWord } from "../../util/command_line.ts";
 import { orderedReceiversOf } from "../../delivery/fetcher/ordered_claims.ts";
@@ -193,10 +200,13 @@ async function overdueFindings(
 ): Promise<Finding[]> {
   const { registry, storage } = core;
   const laneOf = (key: string) => registry.receivers.get(key)!.policy.lane;
-  const served = new Set<string>();
-  for (const { receiverKey, claimed } of health.receivers) {
-    if (claimed > 0 && registry.durableKeys.includes(receiverKey)) served.add(laneOf(receiverKey));
-  }
+  const running = health.receivers.filter(({ receiverKey, claimed }) =>
+    claimed > 0 && registry.durableKeys.includes(receiverKey)
+  );
+  const abandoned = await abandonedReceivers(core, health, relays, now);
+  const served = new Set(
+    running.map(({ receiverKey }) => receiverKey).filter((key) => !abandoned.has(key)).map(laneOf),
+  );
   // An ordered receiver's deliveries may legitimately wait behind an earlier one, so they never cause a warning.
   const isUnclaimed = (key: string): boolean => !registry.orderedKeys.includes(key) && !served.has(laneOf(key));
   const relaysOf = (key: string): LiveRelay[] => relays.filter(({ receivers }) => receivers.includes(key));
@@ -223,23 +233,54 @@ async function overdueFindings(
   );
   return [
     ...[...Map.groupBy(unserved, ({ key }) => laneOf(key))].map(([lane, own]) =>
-      unservedFinding(lane, own, own.some(({ key }) => isUnclaimed(key)) ? "warning" : "info")
+      unservedFinding(lane, own, own.some(({ key }) => isUnclaimed(key)) ? "warning" : "info", abandoned)
     ),
     ...suspended.map((one) => suspendedFinding(one, isUnclaimed(one.key) ? "warning" : "info")),
     ...limited.map(({ key }) => heldFinding(`receiver "${key}" is limited by ${limits.get(key)!.limit}`)),
   ];
 }
 
-function unservedFinding(lane: string, overdue: readonly Overdue[], level: Finding["level"]): Finding {
+/**
+ * Finds the receivers whose deliveries count as running only because a silent worker's transaction locks them. A frozen
+ * relay's lasts until the receiver's timeout. A scheduled job, which has no heartbeat, looks the same during a long
+ * transaction, so either other deliveries must be owed or a relay must be lost.
+ */
+async function abandonedReceivers(
+  core: Core,
+  { receivers }: HealthRecord,
+  relays: readonly LiveRelay[],
+  now: Instant | undefined,
+): Promise<Set<string>> {
+  const keys = receivers.filter(({ claimed }) => claimed > 0).map(({ receiverKey }) => receiverKey)
+    .filter((key) => !relays.some((relay) => relay.receivers.includes(key)));
+  if (keys.length === 0) return new Set();
+  const leased = await core.storage.backlog.leased(now);
+  const lost = await receiversOfLostRelays(core, now);
+  const laneOf = (key: string): string | undefined => core.registry.receivers.get(key)?.policy.lane;
+  const waitingLanes = receivers.filter(({ owed, claimed }) => owed > claimed).map(({ receiverKey }) =>
+    laneOf(receiverKey)
+  );
+  return new Set(keys.filter((key) => !leased.has(key) && (lost.includes(key) || waitingLanes.includes(laneOf(key)))));
+}
+
+function unservedFinding(
+  lane: string,
+  overdue: readonly Overdue[],
+  level: Finding["level"],
+  abandoned: ReadonlySet<string>,
+): Finding {
   const where = lane === DEFAULT_LANE ? "" : ` that serves lane "${lane}" (--lane ${shellWord(lane)}, or --all-lanes)`;
   const longest = formatDuration(Math.max(...overdue.map(({ ms }) => ms)));
   const keys = overdue.map(({ key }) => `"${key}"`).join(", ");
+  const frozen = overdue.some(({ key }) => abandoned.has(key))
+    ? ". A worker without a heartbeat holds a receiver's transaction open, so it may be frozen or cut off"
+    : "";
   return {
     id: "W003",
     level,
     what: `deliveries have been due for ${longest} without being claimed, for ${keys}`,
     hint: `Run a relay${where}; if one is running, check its log for an unavailable database or destination. ` +
-      "If a scheduled job delivers instead, this is expected until its next run",
+      `If a scheduled job delivers instead, this is expected until its next run${frozen}`,
   };
 }
 

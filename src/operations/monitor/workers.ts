@@ -192,6 +192,13 @@ export async function liveWorkers({ storage }: Core, now: Instant | undefined): 
     .map(({ worker, ageMs, report }) => ({ ...JSON.parse(report), worker, ageMs }));
 }
 
+/** The keys of the receivers of the relays whose heartbeats have stopped. */
+export async function receiversOfLostRelays({ storage }: Core, now: Instant | undefined): Promise<string[]> {
+  return (await storage.heartbeats.read(now) ?? [])
+    .filter(({ ageMs }) => ageMs >= LOST_AFTER_MS)
+    .flatMap(({ report }) => JSON.parse(report).receivers ?? []);
+}
+
 /** All outages that a worker reports, including those of targets. */
 export function outagesOf(worker: LiveWorker): Outage[] {
   return [...worker.outages ?? [], ...worker.kind === "relay" ? worker.targetOutages ?? [] : []];

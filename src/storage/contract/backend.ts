@@ -7,7 +7,7 @@
  */
 import type { Instant } from "../../util/instant.ts";
 import type { StorageApplications } from "./applications.ts";
-import type { StorageBacklog } from "./backlog.ts";
+import type { BackendBacklog } from "./backlog.ts";
 import { type CleanupSearch, type CleanupStep, stepsWithWork } from "./cleanup.ts";
 import type { BackendDeliveryLog } from "./delivery_log.ts";
 import type { StorageDestinations } from "./destinations.ts";
@@ -83,7 +83,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
   readonly destinations: StorageDestinations;
-  readonly backlog: StorageBacklog;
+  readonly backlog: BackendBacklog;
   readonly waits: StorageWaits;
   readonly messageOrder: StorageMessageOrder;
   readonly applications: StorageApplications;
@@ -216,7 +216,12 @@ const FALLBACKS: Members<Backend> = {
   pauses: {},
   targets: {},
   destinations: { newestDue: answer([]), countFailing: answer(0), newestOutcomes: answer([]) },
-  backlog: { failing: answer(new Map()), claimed: answer(new Map()), predecessor: answer(null) },
+  backlog: {
+    failing: answer(new Map()),
+    claimed: answer(new Map()),
+    leased: answer(new Set()),
+    predecessor: answer(null),
+  },
   waits: {
     owedVersions: answer([]),
     oldestTask: answer(null),

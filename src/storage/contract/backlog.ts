@@ -23,3 +23,9 @@ export interface StorageBacklog {
    */
   predecessor(deliveryId: string, blocksOnDead: boolean): Promise<Predecessor | null>;
 }
+
+/** With the methods that the public `Storage` lacks. */
+export interface BackendBacklog extends StorageBacklog {
+  /** The receivers that have a delivery under a lease that has not expired. */
+  leased(now?: Instant): Promise<Set<string>>;
+}

@@ -1,4 +1,4 @@
-import type { StorageBacklog } from "../contract/backlog.ts";
+import type { BackendBacklog } from "../contract/backlog.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import { integer, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
@@ -10,8 +10,8 @@ const WHAT = "read the backlog";
 /** How far `countClaimed` reads into a receiver's queue. Unordered deliveries are claimed from its front. */
 export const COUNTED_QUEUE_ROWS = 1000;
 
-/** Implements `StorageBacklog`. */
-export function backlogOn(runner: Runner): StorageBacklog {
+/** Implements `BackendBacklog`. */
+export function backlogOn(runner: Runner): BackendBacklog {
   const on = runner.on(WHAT);
   return {
     /** Counts each receiver's owed deliveries whose last attempt failed. */
@@ -31,6 +31,19 @@ export function backlogOn(runner: Runner): StorageBacklog {
     async claimed(receiverKeys, now) {
       const receivers = await on.run("countClaimed", { receiverKeys, now });
       return new Map(receivers.map(({ receiverKey, count }) => [receiverKey, count]));
+    },
+
+    async leased(now) {
+      const receivers = await new Reader(runner, WHAT, "status").rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${runner.dialect.owed}
+              and delivery.leased_until > ${runner.dialect.clock(now)}
+            group by delivery.receiver_key`,
+        columns: { receiverKey: text("delivery.receiver_key") },
+      });
+      return new Set(receivers.map(({ receiverKey }) => receiverKey));
     },
 
     async predecessor(deliveryId, blocksOnDead) {

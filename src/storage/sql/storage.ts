@@ -1,7 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import type { StorageApplications } from "../contract/applications.ts";
 import type { StorageMissedEvents } from "../contract/missed_events.ts";
-import type { StorageBacklog } from "../contract/backlog.ts";
+import type { BackendBacklog } from "../contract/backlog.ts";
 import type { StorageDestinations } from "../contract/destinations.ts";
 import type { StorageHeartbeats } from "../contract/heartbeats.ts";
 import type { StorageInbox } from "../contract/inbox.ts";
@@ -70,7 +70,7 @@ export abstract class SqlStorage<Tx> implements Partial<Storage<Tx>> {
   readonly heartbeats: StorageHeartbeats;
   readonly pauses: StoragePauses;
   readonly targets: StorageTargets;
-  readonly backlog: StorageBacklog;
+  readonly backlog: BackendBacklog;
   readonly destinations: StorageDestinations;
   readonly waits: StorageWaits;
   readonly messageOrder: StorageMessageOrder;

@@ -11,7 +11,7 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { checkWithNotes } from "../../../../src/operations/checks/check.ts";
-import type { Backend } from "../../../../src/storage/contract/backend.ts";
+import { type Backend, completeStorage } from "../../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
@@ -103,6 +103,43 @@ export const checkCases: Cases = {
     // A worker that holds one row is expected to reach the others.
     await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 600_000 }], limit: 1 });
     assert.deepEqual(await found(outbox, soon()), [`${late} "mail"`]);
+  },
+
+  "reports deliveries that wait while a silent worker's transaction locks another": async (given) => {
+    if (given.oneWriter) return;
+    const outbox = given.outbox([onOrder("stock")]);
+    const soon = () => ({ now: later({ minutes: 3 }) });
+    const frozen = /^W003 warning .* for "stock"$/;
+    await given.fire(outbox, order());
+    const [held] = await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 60_000 }], limit: 1 });
+    const acknowledgement = await given.storage.acknowledge(held!.fence, { timeoutMs: 600_000 });
+    const { heartbeats } = completeStorage(given.storage);
+    const report = {
+      kind: "relay",
+      receivers: ["stock"],
+      isMonitoring: true,
+      waits: [],
+      suspended: [],
+      heldTargets: [],
+    };
+    const beat = (at: Date) => heartbeats.write("w", JSON.stringify(report), 3_600_000, BigInt(at.getTime()) * 1000n);
+    try {
+      assert.deepEqual(await found(outbox, soon()), [], "it may be a scheduled job");
+      await beat(new Date());
+      assert.match(String(await found(outbox, soon())), frozen, "its relay is lost");
+
+      await heartbeats.remove("w");
+      await given.fire(outbox, order());
+      assert.match(String(await found(outbox, soon())), frozen, "another delivery waits");
+      const { hint } = (await checkOutbox(outbox, soon())).find(({ id }) => id === "W003")!;
+      assert.match(hint, /may be frozen or cut off$/);
+
+      const { now } = soon();
+      await beat(now);
+      assert.deepEqual(await found(outbox, { now }), [], "its relay is alive");
+    } finally {
+      await acknowledgement!.abandon();
+    }
   },
 
   "reports a missing migration and skips other checks": async (given) => {
