@@ -1,9 +1,13 @@
 import type { Core } from "../core.ts";
+import { hasSqlState } from "../storage/connection/errors.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { errorType, logger } from "../util/log.ts";
+import { THIS_PROCESS, warnOnce } from "../util/once.ts";
 import { timeoutOf } from "../delivery/attempt/attempt.ts";
 
 const log = logger(["storage"]);
+
+const INSUFFICIENT_PRIVILEGE = "42501";
 
 /**
  * A periodic task of the relay. A process that freezes in the middle of a statement can leave its database session
@@ -26,6 +30,16 @@ export async function logEndedSessions(ending: Promise<number>): Promise<void> {
     const count = await ending;
     if (count > 0) log.warn("ended {count} stalled sessions that held row locks", { count });
   } catch (error) {
-    log.debug("could not check for stalled sessions ({error})", { error: errorType(error) });
+    const details = { error: errorType(error) };
+    if (!hasSqlState(error, INSUFFICIENT_PRIVILEGE)) {
+      return log.debug("could not check for stalled sessions ({error})", details);
+    }
+    warnOnce(THIS_PROCESS, "stalled sessions", null, () => {
+      log.warn(
+        "cannot end the sessions of frozen workers ({error}), which would keep their locks; " +
+          "let this role read pg_stat_activity and pg_locks, and execute pg_terminate_backend",
+        details,
+      );
+    });
   }
 }

@@ -23,12 +23,14 @@ import { query } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";
 import { asPostgres } from "./transaction.ts";
 import { completeTakeovers } from "./takeover.ts";
+import { StalledSessions } from "./stalled_sessions.ts";
 
 /** The consumers' inbox on Postgres. */
 export class PostgresInbox extends SqlInbox implements StorageInbox {
   readonly #runner: PostgresRunner;
   readonly #connections: Connections<unknown>;
   readonly #statements: Statements;
+  readonly #stalledSessions: StalledSessions<number>;
   /** The initial role of each message transaction; its handler may switch to a less privileged one. */
   readonly #roles = new WeakMap<StorageTransaction, string>();
 
@@ -37,6 +39,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     this.#runner = runner;
     this.#connections = runner.connections;
     this.#statements = runner.statements;
+    this.#stalledSessions = new StalledSessions(runner.statements.endStalledMessages);
   }
 
   async begin(tx: StorageTransaction, message: NewMessage, timeoutMs: number, now?: Instant): Promise<boolean> {
@@ -113,8 +116,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   }
 
   async endStalled(afterMs: number): Promise<number> {
-    const run = this.#onRelayPool("find stalled sessions");
-    return (await query(run, this.#statements.endStalledMessages, { afterMs })).length;
+    return await this.#stalledSessions.end(this.#onRelayPool("find stalled sessions"), afterMs);
   }
 
   #onRelayPool(what: string): Run {

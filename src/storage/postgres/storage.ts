@@ -62,6 +62,7 @@ import { errorType, logger } from "../../util/log.ts";
 import { releaseSharedTimer } from "../../util/shared_timer.ts";
 import { explainFullLockTable } from "./full_lock_table.ts";
 import { completeTakeovers, type Leases } from "./takeover.ts";
+import { StalledSessions } from "./stalled_sessions.ts";
 
 const log = logger(["storage"]);
 
@@ -81,6 +82,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   readonly #statements: Statements;
   readonly #migrations: Migrator;
   readonly #channel: string;
+  readonly #stalledSessions: StalledSessions<Readonly<Record<string, number>>>;
   readonly #backend: AcknowledgementHost<Tx>;
 
   constructor(connections: Connections<Tx>, schema: string) {
@@ -95,6 +97,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.#statements = runner.statements;
     this.#migrations = new Migrator(schema, this.#statements);
     this.#channel = channelOf(schema);
+    this.#stalledSessions = new StalledSessions(this.#statements.endStalled);
     this.operations = new PostgresOperations(runner, schema);
     this.failover = connections.failover;
     this.standby = connections.standby;
@@ -255,7 +258,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
   }
 
   async endStalled(afterMs: Readonly<Record<string, number>>): Promise<number> {
-    return (await query(this.#runner.relay("find stalled sessions"), this.#statements.endStalled, { afterMs })).length;
+    return await this.#stalledSessions.end(this.#runner.relay("find stalled sessions"), afterMs);
   }
 
   async nextDue(

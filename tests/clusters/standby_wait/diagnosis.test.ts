@@ -11,7 +11,8 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { SLOW_COMMIT_MS } from "../../../src/storage/connection/standby_watch.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
-import { startStandby } from "../../support/postgres_server.ts";
+import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
+import { startPostgres, startStandby } from "../../support/postgres_server.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { Placed, startConsumer, untilWarned, warnings } from "./application.ts";
@@ -22,6 +23,16 @@ const ABSENT = /commits wait for a synchronous standby that is not connected \(s
 async function findingsOf(outbox: Outbox): Promise<string[]> {
   return (await checkWithNotes(outbox)).map(({ level, id, what }) => `${level} ${id} ${what}`);
 }
+
+it("a server without WAL senders needs no standby, whatever names it has", async () => {
+  await using server = await startPostgres(availablePostgresVersion(18));
+  await server.run("psql", "-Xc", "alter system set synchronous_standby_names = 'absent'", server.url);
+  await server.stop();
+  await server.start();
+  await using outbox = createOutbox({ storage: postgresStorage(server.url), receivers: [] });
+  await outbox.storage.migrate();
+  assert.deepEqual(await findingsOf(outbox), []);
+});
 
 describe("a missing standby", () => {
   let primary: Primary;

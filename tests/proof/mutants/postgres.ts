@@ -306,19 +306,19 @@ export const postgresMutants: readonly Mutant[] = [
       "count(*) from deleted",
       cases("deleted successes"),
     ],
+  ]),
+  ...mutantsOf(`${STATEMENTS}/stalled_sessions.ts`, "tests/postgres/storage/stalled.test.ts", [
     [
       "Postgres: a session within its timeout is not terminated",
       "stalled.silent_for > (${afterMs} ->> delivery.receiver_key)::float8 * interval '1 millisecond'",
       "true",
       "the delivery can be reclaimed",
-      "tests/postgres/storage/stalled.test.ts",
     ],
     [
       "Postgres: a session is terminated only if it blocks a row",
       "delivery.xmax = any(array(\n              select transactionid",
       "stalled.pid = any(array(select pid",
       "is left alone",
-      "tests/postgres/storage/stalled.test.ts",
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/settle.ts`, SUITE, [

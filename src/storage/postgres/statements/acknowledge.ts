@@ -18,13 +18,7 @@ import { encodeInstant } from "../timestamps.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { FENCE_PARAMETERS, fenceIn, isHeldByClaim } from "./fragments/leases.ts";
 import { LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
-import {
-  HAS_SYNCHRONOUS_STANDBY,
-  setTimeouts,
-  stalledSessions,
-  TIMEOUT_MS,
-  type Timeouts,
-} from "./fragments/session.ts";
+import { HAS_SYNCHRONOUS_STANDBY, setTimeouts, TIMEOUT_MS, type Timeouts } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { anyFenceIn, claimsIn, EXCEPTION_COLUMNS, FENCES_BY_CLAIM, recordOutcomes, SETTLEMENTS } from "./settle.ts";
 import { type PostgresDefinition, type PostgresStatement, statement } from "./statement.ts";
@@ -280,31 +274,6 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
         select pg_terminate_backend(activity.pid)::text
         from pg_stat_activity activity
         where ${mayInterrupt("activity", session)}`,
-    }),
-
-    /**
-     * Ends each stalled session that locks a delivery whose lease has expired, as a frozen relay's does, and returns a
-     * row for each. `afterMs` says for each receiver how long a session may be silent; a second is the minimum. Other
-     * receivers are left to their own relays.
-     */
-    endStalled: statement({
-      name: "end_stalled",
-      parameters: { afterMs: parameter.jsonMap<Readonly<Record<string, number>>>() },
-      sql: ({ afterMs }) => `
-        with stalled as materialized (${stalledSessions("interval '1 second'")})
-        select pg_terminate_backend(stalled.pid)::text
-        from stalled
-        where exists (
-          select
-          from ${owed}.deliveries delivery
-          where delivery.completed_at is null
-            and delivery.leased_until < clock_timestamp()
-            and stalled.silent_for > (${afterMs} ->> delivery.receiver_key)::float8 * interval '1 millisecond'
-            -- A row's xmax is the id of the transaction that locks it.
-            and delivery.xmax = any(array(
-              select transactionid from pg_locks where pid = stalled.pid and transactionid is not null
-            ))
-        )`,
     }),
   };
 }

@@ -17,10 +17,9 @@ import { flag, instant, mapped, nullable, text } from "../../sql/columns.ts";
 import { claimedMessageColumns } from "../../sql/message_columns.ts";
 import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
-import { literal } from "../identifiers.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 import { FENCE_PARAMETERS, fenceIn, fenceJson, hasNoLiveLease, isHeldByClaim, newFence } from "./fragments/leases.ts";
-import { idleLimit, setTimeouts, stalledSessions, TIMEOUT_MS } from "./fragments/session.ts";
+import { idleLimit, setTimeouts, TIMEOUT_MS } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import { takeoverStatement } from "./takeover.ts";
@@ -225,27 +224,6 @@ function arrivalStatements(owed: string) {
           ${reason}, last_error, attempts, received_at, completed_at, ${message.body}, ${message.headers}
         from inserted
         returning 1`,
-    }),
-
-    /**
-     * Ends the stalled sessions that have written to the inbox, since copies of their messages would wait forever. An
-     * uncommitted row is invisible, so they are recognised by their lock on the table, which only consumers write to.
-     */
-    endStalledMessages: statement({
-      name: "end_stalled_messages",
-      parameters: { afterMs: parameter.duration },
-      sql: ({ afterMs }) => `
-        with stalled as materialized (${stalledSessions(afterMs)})
-        select pg_terminate_backend(stalled.pid)::text
-        from stalled
-        where exists (
-          select
-          from pg_locks table_lock
-          where table_lock.pid = stalled.pid
-            and table_lock.relation = ${literal(`${owed}.inbox`)}::regclass
-            and table_lock.mode = 'RowExclusiveLock'
-            and table_lock.granted
-        )`,
     }),
   } satisfies SomeStatements;
 }

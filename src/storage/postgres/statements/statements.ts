@@ -36,6 +36,7 @@ import { handOverStatements } from "./hand_over.ts";
 import { turnStatements } from "./ordered_turns.ts";
 import { nextDueStatements } from "./next_due.ts";
 import { cancellationStatements } from "./cancellation.ts";
+import { stalledSessionStatements } from "./stalled_sessions.ts";
 
 /** The payload of the listener's test notification. Wake-ups have an empty payload. */
 export const SELF_TEST = "test";
@@ -71,6 +72,7 @@ export function statementsOf(name: string) {
     ...sampleStatements(owed),
     ...queryStatements(owed),
     ...erasureStatements(owed),
+    ...stalledSessionStatements(owed),
     ...strandedStatements(owed),
     ...inboxStatements(owed),
     ...messageStatements(owed),

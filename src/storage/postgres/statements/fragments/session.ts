@@ -125,23 +125,6 @@ export const SKIP_FLUSH = `(
 )`;
 
 /**
- * Selects `pid` and `silent_for` of the sessions whose client stopped in the middle of a statement. Between Describe
- * and Bind neither the idle nor the statement timeout applies, so a frozen process would hold its locks forever.
- * A commit that waits for a synchronous standby has another wait event, and must never be among them.
- */
-export function stalledSessions(longerThan: string): string {
-  return `
-    select activity.pid, clock_timestamp() - activity.query_start as silent_for
-    from pg_stat_activity activity
-    where activity.datname = current_database()
-      and activity.state = 'active'
-      and activity.wait_event = 'ClientRead'
-      and clock_timestamp() - activity.query_start > ${longerThan}
-      -- COPY waits for its data in the same state.
-      and not exists (select from pg_stat_progress_copy copying where copying.pid = activity.pid)`;
-}
-
-/**
  * A condition that locks one key of a table until the transaction ends, and is false if another transaction has that
  * lock. An INSERT has no SKIP LOCKED, so without this it would wait for an uncommitted row with the same key.
  *
