@@ -79,8 +79,11 @@ async function processArrived(
     return report(consumer, "ignored", columns);
   }
   if (isUnreadable(read)) {
-    return await storeUnprocessed(consumer, worker, arrived.toRow(), unreadable(read)) ??
-      report(consumer, "duplicate", columns);
+    const outcome = await storeUnprocessed(consumer, worker, arrived.toRow(), unreadable(read));
+    if (outcome !== undefined) return outcome;
+    const [original] = await consumer.storage.inbox.find(consumer.name, [columns.messageId]);
+    if (original === undefined) throw neitherStoredNorFound(consumer);
+    return await confirmDuplicate(consumer, original, columns);
   }
   const distinction = distinctionOf(read, message.id);
   const ids = distinction ? [read.messageId, distinction.distinctId] : [read.messageId];
@@ -89,7 +92,7 @@ async function processArrived(
     const stored = distinction || wasRefused ? await consumer.storage.inbox.find(consumer.name, ids) : [];
     const envelope = distinction ? { ...read, messageId: chooseId(read, distinction, stored) } : read;
     const original = stored.find(({ messageId }) => messageId === envelope.messageId);
-    if (original) return await onCopy?.(original) ?? report(consumer, "duplicate", envelope);
+    if (original) return await onCopy?.(original) ?? await confirmDuplicate(consumer, original, envelope);
     const arrival = { consumer, worker, envelope, arrived, copyId: distinction?.copyId };
     // A message that was refused although its id is free has met a blocked key.
     const outcome = envelope.key !== null && (wasRefused || blocksKey(arrival))
@@ -97,7 +100,21 @@ async function processArrived(
       : await receiveUnordered(arrival);
     if (outcome !== undefined) return outcome;
   }
-  throw new Error(`Cannot receive a message for consumer "${consumer.name}": the inbox neither stores nor has it`);
+  throw neitherStoredNorFound(consumer);
+}
+
+function neitherStoredNorFound({ name }: BoundConsumer): Error {
+  return new Error(`Cannot receive a message for consumer "${name}": the inbox neither stores nor has it`);
+}
+
+/** The sender forgets a message after this answer, so a failover must no longer be able to lose its original. */
+async function confirmDuplicate(
+  consumer: BoundConsumer,
+  { standbyServer }: StoredMessage,
+  copy: Pick<StoredMessage, "messageId" | "topic">,
+): Promise<ConsumeOutcome> {
+  if (standbyServer) await consumer.storage.standby.confirm("confirm a duplicate message", { server: standbyServer });
+  return report(consumer, "duplicate", copy);
 }
 
 /**

@@ -73,6 +73,8 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
   const status = mayTake(core, message, row) ? await takeAndRun(core, message, row, options) : undefined;
   if (status !== undefined) return status;
   if (isForeign) throw wrongOutbox(outbox);
+  // The queue now forgets the task. If a failover lost what ended its wait, the row would wait out its whole lease.
+  await core.storage.standby.confirm("deliver a task", {});
   log.warn("delivery {delivery} does not await a worker (settled, released, or taken over): nothing is run", {
     delivery: deliveryId,
   });

@@ -57,12 +57,13 @@ export async function fireInto(
   const rows = kept.map((one) => one.row);
   // Lock before delivery ids are assigned, so that id order matches commit order.
   if (options.serialize) await core.storage.serialize(storageTx, keysOf(rows));
-  const { duplicates } = await core.storage.append(storageTx, rows, deliveries, core.clock.now());
+  const { duplicates, standbyServer } = await core.storage.append(storageTx, rows, deliveries, core.clock.now());
   const checkingDatabase = scope.requireOwnDatabase();
   if (checkingDatabase) await checkingDatabase;
   if (duplicates.size > 0 && options.onDuplicate !== "ignore") {
     const written = rows.filter((row) => !duplicates.has(row.id)).map((row) => row.id);
     if (written.length > 0) await retract(scope, written);
+    if (standbyServer !== undefined) await scope.confirmDuplicate(standbyServer);
     const taken = rows.find((row) => duplicates.has(row.id))!;
     throw new DuplicateEvent(taken.name, duplicates.get(taken.id)!);
   }

@@ -1,8 +1,11 @@
 import type { Core } from "../core.ts";
+import { DatabaseUnreachable } from "../errors.ts";
+import { isThrown } from "../retry/control_errors.ts";
 import { captureContext } from "../util/async_context.ts";
 import { type AfterCommit, runAfterCommit } from "./after_commit.ts";
 import { openTransaction, rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { ChainStep } from "./chain.ts";
+import { confirmAfterRollback } from "./confirm_duplicate.ts";
 import { enclosingTransactions, nestedTransaction } from "./nested_transaction.ts";
 import { runScope, TxScope } from "./transaction.ts";
 
@@ -63,9 +66,10 @@ async function commit<R, Client>(
   // An application's wrapper may send each statement to the transaction in whose async context it is made.
   const outside = core.prepareEager && captureContext();
   const releaseStep = ChainStep.current()?.hold();
+  let scope: TxScope<Client> | undefined;
   try {
     return await core.storage.transaction(async (storageTx) => {
-      const scope = new TxScope(core as Core, storageTx);
+      scope = new TxScope(core as Core, storageTx);
       current.transaction.held = storageTx;
       const result = await runWithAmbient(current, runScope, scope, work);
       current.transaction.held = undefined;
@@ -73,6 +77,12 @@ async function commit<R, Client>(
       if (scope.afterCommit.some(({ eagerKeys }) => eagerKeys.length > 0)) outside?.(core.prepareEager!);
       return { result, fired: scope.afterCommit };
     });
+  } catch (error) {
+    // The work may have replaced `DuplicateEvent` with an error of its own. An unknown outcome confirms nothing.
+    if (scope?.duplicateOn !== undefined && !isThrown(error, DatabaseUnreachable)) {
+      await confirmAfterRollback(core as Core, scope.duplicateOn);
+    }
+    throw error;
   } finally {
     // Tasks that outlive the transaction still see this object.
     current.transaction.open = false;

@@ -4,6 +4,7 @@ import type { Tx } from "../declaration/context.ts";
 import type { StorageTransaction } from "../storage/contract/storage.ts";
 import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
+import { confirmBesideJoined } from "./confirm_duplicate.ts";
 import { drizzleSession, joinAny } from "./join_orm.ts";
 import { Tracker } from "./tracker.ts";
 import { findOtherDatabase } from "./own_database.ts";
@@ -49,6 +50,8 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
   readonly core: Core;
   readonly storageTx: StorageTransaction<Client>;
   afterCommit: AfterCommit[] = [];
+  /** The server whose standby may lack the original of a `DuplicateEvent`, unless this transaction commits. */
+  duplicateOn: string | undefined;
   readonly #joined: boolean;
   /** This scope's key in `ownScopes`. Undefined in a transaction that the application opened. */
   readonly #ownKey: object | undefined;
@@ -127,6 +130,15 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
       await this.markRollbackOnly(refusal);
       throw refusal;
     });
+  }
+
+  /**
+   * Call this before throwing `DuplicateEvent` on a server with a synchronous standby. A receiver's transaction needs
+   * nothing more, because its rollback is followed by the write of its outcome.
+   */
+  async confirmDuplicate(server: string): Promise<void> {
+    if (this.#joined) await confirmBesideJoined(this.core, server);
+    else this.duplicateOn = server;
   }
 
   // Savepoints nest per connection. Rolling one back would also undo concurrent work of the outer scope or of a sibling
@@ -234,7 +246,11 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
     await Promise.allSettled([...others].map((fire) => fire.done));
     const { result, fired } = await this.storageTx.savepoint(async (storageTx) => {
       const scope = new TxScope(this.core, storageTx, this.#joined);
-      return { result: await runScope(scope, work), fired: scope.afterCommit };
+      try {
+        return { result: await runScope(scope, work), fired: scope.afterCommit };
+      } finally {
+        this.duplicateOn ??= scope.duplicateOn;
+      }
     });
     this.afterCommit.push(...fired);
     return result;

@@ -313,6 +313,7 @@ async function update(
     signal?.throwIfAborted();
     const { records, nowMs } = await pauses.read(core.clock.now());
     const record = change(records.find((one) => isSame(subjectIn(one), subject)), nowMs);
+    if (record === undefined && !dryRun) await core.storage.standby.confirm(what, {});
     if (record === undefined || dryRun) return record;
     if (!await pauses.compareAndSet(record)) continue;
     await deliveryStateOf(core).pauses.reload();

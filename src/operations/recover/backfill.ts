@@ -17,6 +17,7 @@ import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 import { requireCanChange, requireValidOptions } from "../shared/filters.ts";
 import { doubtfulGaps, recordBackfill } from "../missed/record_backfill.ts";
 import { definedOptions } from "../../util/defined_options.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -107,7 +108,8 @@ export async function backfill(
   const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
   const { range, match } = resolvePeriod(period, "asc", OPERATION);
   requireCanChange(core, options, OPERATION);
-  return await new BackfillRun(core, receiver, options).run(range, { ...match, names });
+  const result = await new BackfillRun(core, receiver, options).run(range, { ...match, names });
+  return { ...result, added: await confirmedCount(core, OPERATION, result.added, options) };
 }
 
 function validate(core: Core, options: BackfillOptions): void {

@@ -13,6 +13,7 @@ import {
 import { requireFingerprint } from "../shared/fingerprint.ts";
 import { type NamingFilters, withoutForeignDeliveries } from "./own_deliveries.ts";
 import { scopeOf } from "../shared/preview.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 interface BulkOptions extends NamingFilters {
   readonly target?: string;
@@ -82,5 +83,5 @@ export async function changeInBatches<Row extends { readonly id: string; readonl
       if (done >= limit) return done;
     }
   }
-  return done;
+  return await confirmedCount(core, operation, done, options);
 }

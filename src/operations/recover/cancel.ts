@@ -28,6 +28,7 @@ import { requireKnownNames } from "./cancel_names.ts";
 import { type PlannedRequest, requestsFor, storeRequests } from "./cancel_unrouted.ts";
 import { receiversToSpare } from "./own_deliveries.ts";
 import { unmask } from "../shared/references.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -216,7 +217,7 @@ async function cancel(
   const { receiverKeys = [] } = filter;
   const found = done > 0 && !hasUnrouted && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
   await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
-  return { cancelled: done };
+  return { cancelled: await confirmedCount(core, OPERATION, done, options, within) };
 }
 
 /** Cancels the matching deliveries that exist, other than `ownIds`, and returns `done` plus their number. */

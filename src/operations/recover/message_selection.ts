@@ -7,6 +7,7 @@ import type { Progress } from "../../util/progress.ts";
 import { BATCH_ROWS, pagesOf, requireLimit, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 /** Filters for inbox messages. An omitted filter matches everything. */
 export interface MessageSelection {
@@ -91,7 +92,7 @@ export async function changeAll<Row extends MessageRow>(
     onProgress?.({ done });
     if (seen.size >= limit) break;
   }
-  return done;
+  return await confirmedCount(core, what, done, options);
 }
 
 /** Pages of rows, in the order of their ids. */

@@ -12,6 +12,7 @@ import { awaitsIntake, deliveriesOfStored } from "../../firing/stored_deliveries
 import { BATCH_ROWS, requireCanChange, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { countChanges, onlyPreviewed } from "./reopen_preview.ts";
 import { unmask } from "../shared/references.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 /** Events per query. Kept small because payloads are loaded too. */
 const EVENTS_PER_QUERY = 200;
@@ -138,6 +139,7 @@ export async function replay(
     added += part.added;
     options.onProgress?.({ done: done += batch.length, total: reopenings.length, reopened, added });
   }
+  await confirmedCount(core, "replay events", reopened + added, options);
   return { reopened, added };
 }
 

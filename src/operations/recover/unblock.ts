@@ -4,6 +4,7 @@ import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { requireCanChange } from "../shared/filters.ts";
 import { unmask } from "../shared/references.ts";
+import { confirmedCount } from "../shared/unchanged.ts";
 
 /** Options of {@linkcode unblockKey}. */
 export interface UnblockKeyOptions {
@@ -67,5 +68,5 @@ export async function unblockKey(
   if (options.dryRun) return { passed: ids?.length ?? await operations.countBlocking(receiverKey, key) };
   const passed = await operations.unblock(receiverKey, key, core.clock.now(), ids);
   if (passed > 0) core.wake();
-  return { passed };
+  return { passed: await confirmedCount(core, "unblock a key", passed, options) };
 }

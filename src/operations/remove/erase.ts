@@ -98,6 +98,8 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
   if (key !== undefined) await run.eraseKey(key);
   const causedEventIds = run.remainingEffects();
   await run.finish();
+  // An earlier call may have erased some or all of it.
+  if (!options.dryRun) await core.storage.standby.confirm(OPERATION, {});
   return {
     ...run.totals,
     causedEventIds,

@@ -47,6 +47,8 @@ export class Preview {
     const { storage, clock } = coreOf(outbox, "preview an action");
     const rows = new RowSet();
     const result = await dryRun({ dryRun: true, [SCOPE]: { record: (key) => rows.add(key) } });
+    // No action follows an empty preview, so this is the answer that nothing is left to do.
+    if (rows.size === 0) await storage.standby.confirm("preview an action", {});
     const nowMs = isSupported(storage.samples.clock) ? await storage.samples.clock(clock.now()) : undefined;
     // Rounded up, because rows are stamped in microseconds.
     return { result, preview: new Preview(rows, nowMs === undefined ? undefined : BigInt(nowMs) * 1000n + 999n) };

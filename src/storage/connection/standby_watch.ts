@@ -2,6 +2,7 @@ import { errorType, logger } from "../../util/log.ts";
 import { forgetWarning, hasWarned, warnOnce } from "../../util/once.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_timer.ts";
 import {
+  type Confirmation,
   describeStandbyWait,
   LOST_MAJORITY,
   MAJORITY_HINT,
@@ -26,6 +27,7 @@ export interface StandbySource {
   address(): string;
   /** Implements `StorageStandby.inspect`. The caller stops waiting after `timeoutMs`, if it gives one. */
   inspect(timeoutMs?: number): Promise<StandbyState>;
+  readonly confirm: StorageStandby["confirm"];
 }
 
 /**
@@ -93,6 +95,15 @@ export class StandbyWatch implements StorageStandby {
 
   guard<R>(what: string, write: () => Promise<R>): Promise<R> {
     return this.#isGuarding ? this.admitWrite(what).then(write) : write();
+  }
+
+  async confirm(what: string, confirmation: Confirmation): Promise<void> {
+    const slowCommit = this.timeCommit();
+    try {
+      await this.#source.confirm(what, confirmation);
+    } finally {
+      cancelTimer(slowCommit);
+    }
   }
 
   close(): void {

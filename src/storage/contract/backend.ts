@@ -246,6 +246,7 @@ const FALLBACKS: Members<Backend> = {
     isWaiting: answer(false),
     wasWaiting: () => false,
     guard: (_, write) => write(),
+    confirm: answer(undefined),
   },
   isFileLocked: () => false,
   addDeliveries: unsupported("addDeliveries"),

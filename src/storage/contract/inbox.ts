@@ -43,6 +43,8 @@ export interface StoredMessage extends ScheduledMessage {
   readonly topic: string;
   readonly copyId: string | null;
   readonly isParked: boolean;
+  /** Identifies the server, if its commits need a synchronous standby; see `StorageStandby.confirm`. */
+  readonly standbyServer?: string | null;
 }
 
 /** A message with everything needed to retry it. */

@@ -1,4 +1,5 @@
 /** What a storage knows about the standby, or replica, that must confirm each commit before it becomes visible. */
+import type { StorageTransaction } from "./transaction.ts";
 
 /** Commits wait for a synchronous standby. */
 export interface StandbyWait {
@@ -23,6 +24,14 @@ export interface StandbyState {
 /** The state of a database that needs no standby to commit. */
 export const NO_STANDBY: StandbyState = { wait: null, hidesOtherRoles: false, cancelsCommits: false };
 
+/** Options of {@linkcode StorageStandby.confirm}. */
+export interface Confirmation {
+  /** The `standbyServer` of the read that found the work done. Another server may not have that work. */
+  readonly server?: string | undefined;
+  /** Makes this transaction's commit wait, instead of the call. */
+  readonly within?: StorageTransaction | undefined;
+}
+
 /** Finds out whether commits wait for a synchronous standby. */
 export interface StorageStandby {
   /** Asks the server. Takes no locks, writes nothing, and works before migrating. */
@@ -38,6 +47,14 @@ export interface StorageStandby {
    * @throws {DatabaseUnreachable} in place of the write
    */
   guard<R>(what: string, write: () => Promise<R>): Promise<R>;
+  /**
+   * Waits until the standby, if commits need one, has every commit that is visible. Call it before answering "already
+   * done" without a write: a restart or a cancel makes waiting commits visible, although a failover can lose them.
+   *
+   * @param what completes "Cannot ..."
+   * @throws {DatabaseUnreachable} if the standby does not answer in time, or the server has changed
+   */
+  confirm(what: string, confirmation: Confirmation): Promise<void>;
 }
 
 /** What to do about a wait. */

@@ -38,10 +38,10 @@ export async function append(
   }
   // A concurrent fire in this transaction must not find these keys before their events exist.
   return await tx.oneAtATime(async () => {
-    const duplicates = await takeDedupeKeys(tx, session, tables, keyed);
+    const { duplicates, standbyServer } = await takeDedupeKeys(tx, session, tables, keyed);
     const fresh = events.filter(({ id }) => !duplicates.has(id));
     await insert(tx, session, tables, fresh, deliveries.filter(({ eventId }) => !duplicates.has(eventId)), now);
-    return { duplicates };
+    return { duplicates, standbyServer };
   });
 }
 

@@ -20,6 +20,7 @@ import { clock, escapedSql, integers, when } from "./escaped_sql.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
 import { candidateOf } from "./statements/fragments/order_keys.ts";
 import { isOwedToTarget } from "./statements/fragments/queues.ts";
+import { STANDBY_SERVER } from "./standby.ts";
 
 /** Takes the tables of a prefix. */
 export function mysqlDialect(tables: MysqlTables): Dialect {
@@ -89,6 +90,7 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     },
 
     clock,
+    standbyServer: STANDBY_SERVER,
     uuid: (id) => escapedSql`${id}`,
     rowId: (id) => escapedSql`${BigInt(id)}`,
     opaque: (value) => escapedSql`${value}`,

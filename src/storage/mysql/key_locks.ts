@@ -15,11 +15,13 @@
 import { Buffer } from "node:buffer";
 import { createHash, randomBytes } from "node:crypto";
 import type { NewEvent } from "../contract/records.ts";
-import { text } from "../sql/columns.ts";
+import type { Appended } from "../contract/storage.ts";
+import { nullable, text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";
 import type { MysqlSession } from "./session.ts";
 import { DATABASE_CLOCK, escapedSql, raw, type SqlText, type SqlValue, valuesTable } from "./escaped_sql.ts";
+import { STANDBY_SERVER } from "./standby.ts";
 import { KEY_SLOT } from "./statements/fragments/events.ts";
 import { idsOf } from "./statements/fragments/rows.ts";
 import type { MysqlTransaction } from "./transaction.ts";
@@ -31,16 +33,17 @@ const ROWS_PER_KEY = 3;
 const LOCKS_PER_STATEMENT = 1_000;
 
 /**
- * Takes the events' dedupe keys, waiting for transactions that hold them. Maps the id of each duplicate to that of its
- * original. The caller must insert the other events before this transaction takes keys again, because a key without an
- * event counts as free.
+ * Takes the events' dedupe keys, waiting for transactions that hold them, and returns the duplicates. The caller must
+ * insert the other events before this transaction takes keys again, because a key without an event counts as free.
+ *
+ * The binary log records the guards, so the commit waits for a semi-synchronous replica even if all are duplicates.
  */
 export async function takeDedupeKeys(
   tx: MysqlTransaction<unknown>,
   session: MysqlSession,
   tables: MysqlTables,
   events: readonly NewEvent[],
-): Promise<Map<string, string>> {
+): Promise<Appended> {
   const { dedupeKeys } = tables;
   const eventsByDigest = Map.groupBy(events, dedupeDigest);
   // A key belongs to the first of these events that has it, unless it turns out to be taken.
@@ -52,8 +55,10 @@ export async function takeDedupeKeys(
     insert: (newKeys) => escapedSql`insert ignore into ${dedupeKeys} ${newKeys}`,
   });
 
+  let standbyServer: string | undefined;
   if (insertedCount < ROWS_PER_KEY * ownerByDigest.size) {
     const storedKeys = await readDedupeKeys(session, tables, [...ownerByDigest.keys()]);
+    standbyServer = storedKeys[0]?.standbyServer ?? undefined;
     const takenKeys = storedKeys.filter(({ digest, eventId }) => eventId !== ownerByDigest.get(digest));
     const existingIds = await existingEvents(session, tables, takenKeys.map(({ eventId }) => eventId));
     for (const { digest, eventId } of takenKeys) {
@@ -73,7 +78,7 @@ export async function takeDedupeKeys(
   for (const [digest, ownerId] of ownerByDigest) {
     for (const { id } of eventsByDigest.get(digest)!) if (id !== ownerId) duplicates.set(id, ownerId);
   }
-  return duplicates;
+  return { duplicates, standbyServer };
 }
 
 /**
@@ -160,14 +165,18 @@ function readDedupeKeys(
   session: MysqlSession,
   { dedupeKeys }: MysqlTables,
   digests: readonly string[],
-): Promise<{ digest: string; eventId: string }[]> {
+): Promise<{ digest: string; eventId: string; standbyServer: string | null }[]> {
   return select(session, {
     sql: (columns) =>
       escapedSql`
       select ${columns}
       from ${listedKeys(dedupeKeys, "key_row", digests)}
       for share`,
-    columns: { digest: text("lower(hex(key_row.digest))"), eventId: text("key_row.event_id") },
+    columns: {
+      digest: text("lower(hex(key_row.digest))"),
+      eventId: text("key_row.event_id"),
+      standbyServer: nullable(text(STANDBY_SERVER)),
+    },
   });
 }
 

@@ -3,10 +3,22 @@ import { realSleep } from "../../util/clock.ts";
 import { NO_STANDBY, type StandbyState } from "../contract/standby.ts";
 import { ACCESS_TO_TABLE_DENIED } from "./drivers/errors.ts";
 import type { MysqlSession } from "./session.ts";
-import { escapedSql } from "./escaped_sql.ts";
+import { escapedSql, type SqlText } from "./escaped_sql.ts";
 
 /** On a busy server, some commit is always waiting for a moment. */
 const SAMPLE_GAP_MS = 2_000;
+
+/**
+ * Identifies the server if semi-synchronous replication is on, and is null otherwise. Its variables exist only while a
+ * plugin is loaded, so they are read from a table, which any account may read. Group Replication needs no such care:
+ * the majority has a transaction before any member commits it.
+ */
+export const STANDBY_SERVER: SqlText = escapedSql`(
+  select @@server_uuid
+  from performance_schema.global_variables
+  where variable_name in ('rpl_semi_sync_source_enabled', 'rpl_semi_sync_master_enabled') and variable_value = 'ON'
+  limit 1
+)`;
 
 /** The counters of semi-synchronous replication, which any account may read. */
 interface Counters {

@@ -2,6 +2,7 @@ import type { Instant } from "../../util/instant.ts";
 import { oneEvent } from "../sql/one_event.ts";
 import type { NewDelivery, NewEvent } from "../contract/records.ts";
 import type { Appended } from "../contract/storage.ts";
+import { awaitStandby } from "./confirm.ts";
 import type { Prepare } from "./drivers/client.ts";
 import { appendOneArguments } from "./statements/append_one.ts";
 import { query, runOn } from "./statements/statement.ts";
@@ -52,14 +53,19 @@ export async function append<Tx>(
   if (skipped.some(({ isTransactionOpen }) => !isTransactionOpen)) throw transactionEndedError();
   const found = await query(runOn(tx.joined, prepare), statements.duplicates, { skipped });
   const duplicates = new Map(found.map(({ skippedId, existingId }) => [skippedId, existingId]));
+  const standbyServer = found[0]?.standbyServer ?? undefined;
+  if (standbyServer !== undefined) await tx.send(awaitStandby(), [], false);
 
   // The event that held a dedupe key may have been pruned between the two statements. Then the key is free again.
   const retryIds = new Set(skipped.map(({ id }) => id).filter((id) => !duplicates.has(id)));
-  if (retryIds.size === 0) return { duplicates };
+  if (retryIds.size === 0) return { duplicates, standbyServer };
   const retryEvents = events.filter(({ id }) => retryIds.has(id));
   const retryDeliveries = deliveries.filter(({ eventId }) => retryIds.has(eventId));
   const retried = await append(tx, statements, retryEvents, retryDeliveries, now, prepare);
-  return { duplicates: new Map([...duplicates, ...retried.duplicates]) };
+  return {
+    duplicates: new Map([...duplicates, ...retried.duplicates]),
+    standbyServer: standbyServer ?? retried.standbyServer,
+  };
 }
 
 function transactionEndedError(): TypeError {

@@ -17,6 +17,7 @@ import { receiversWith } from "./statements/fragments/deliveries.ts";
 import { isLockedByTransaction } from "./statements/fragments/leases.ts";
 import { candidateIdOf } from "./statements/fragments/order_keys.ts";
 import { LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
+import { STANDBY_SERVER } from "./statements/fragments/session.ts";
 
 /** Takes the quoted name of a schema. */
 export function postgresDialect(owed: string): Dialect {
@@ -120,6 +121,7 @@ export function postgresDialect(owed: string): Dialect {
     },
 
     clock,
+    standbyServer: raw(STANDBY_SERVER),
     uuid: (id) => sql`${id}::uuid`,
     rowId: (id) => sql`${id}::bigint`,
     opaque: (value) => sql`(select ${value})`,

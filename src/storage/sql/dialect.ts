@@ -92,6 +92,8 @@ export interface Dialect extends Values, Expressions, RowSources, Pages {
 interface Values {
   /** The time that a test has set, or else the database's. */
   clock(now: Now): Sql;
+  /** Identifies the server if its commits need a synchronous standby, and is null otherwise. */
+  readonly standbyServer: Sql;
   /** An event's id. */
   uuid(id: string): Sql;
   /** The id of a delivery or an inbox row. The caller must have checked that it is a valid integer. */

@@ -79,6 +79,7 @@ export abstract class SqlInbox implements Partial<StorageInbox> {
         topic: text("coalesce(message.topic, '')"),
         copyId: nullable(text("message.copy_id")),
         isParked: flag("message.status = 'parked'"),
+        standbyServer: nullable(text(db.standbyServer)),
       },
     });
   }

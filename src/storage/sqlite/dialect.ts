@@ -134,6 +134,7 @@ export function sqliteDialect(names: Names): Dialect {
     },
 
     clock,
+    standbyServer: raw("null"),
     uuid: (id) => sql`${id}`,
     rowId,
     opaque: (value) => sql`${value}`,

@@ -7,6 +7,13 @@ import { waitFor } from "../../support/wait_for.ts";
 export const Placed = event<{ id: number }>("orders.placed", { key: ({ id }) => String(id) });
 export const Booked = event<{ id: number }>("orders.booked");
 
+/** A message of `Placed`. Those with the same id are copies. */
+export function messageOf(id: number): IncomingMessage & { readonly id: string } {
+  const eventId = `01900000-0000-7000-8000-${String(id).padStart(12, "0")}`;
+  const body = new TextEncoder().encode(JSON.stringify({ event_id: eventId, version: 1, payload: { id } }));
+  return { id: `message-${id}`, topic: Placed.name, key: null, headers: {}, body };
+}
+
 /** Disposal stops the consumer. */
 export interface RunningConsumer extends AsyncDisposable {
   /** Sends a message of `Placed`. */
@@ -31,15 +38,7 @@ export async function startConsumer(consumer: Consumer): Promise<RunningConsumer
   return {
     acknowledged,
     send: (id) =>
-      broker.send({
-        id: `message-${id}`,
-        topic: Placed.name,
-        key: null,
-        version: 1,
-        contentType: "application/json",
-        headers: {},
-        body: new TextEncoder().encode(JSON.stringify({ event_id: crypto.randomUUID(), version: 1, payload: { id } })),
-      }, { signal: stop.signal }),
+      broker.send({ ...messageOf(id), version: 1, contentType: "application/json" }, { signal: stop.signal }),
     async [Symbol.asyncDispose]() {
       stop.abort();
       await running;

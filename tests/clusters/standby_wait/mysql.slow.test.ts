@@ -1,7 +1,20 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createPool } from "mysql2/promise";
-import { checkOutbox, createOutbox, fire, receiver } from "../../../mod.ts";
+import {
+  cancelDeliveries,
+  checkOutbox,
+  consumer,
+  createOutbox,
+  DuplicateEvent,
+  fire,
+  handle,
+  joinTransaction,
+  receiveMessage,
+  receiver,
+  requeueDead,
+} from "../../../mod.ts";
+import { coreOf } from "../../../src/core.ts";
 import { checkWithNotes } from "../../../src/operations/checks/check.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
@@ -11,7 +24,7 @@ import { queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { Booked, Placed, untilWarned } from "./application.ts";
+import { Booked, messageOf, Placed, untilWarned } from "./application.ts";
 
 it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit stays invisible", async () => {
   const logs = await recordLogs();
@@ -61,6 +74,55 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
     everyMs: 100,
   });
   assert.deepEqual(calls, ["book", "charge"]);
+});
+
+it("on MySQL, each answer of already done waits for the semi-synchronous replica", async () => {
+  const options = ["--plugin-load-add=semisync_source.so", "--rpl-semi-sync-source-timeout=100000000"];
+  await using server = await startMysql({ options });
+  const url = Object.assign(new URL(server.url), { username: "shop" });
+  await queryOnce(server.url, "create user shop");
+  await queryOnce(server.url, `grant all on ${url.pathname.slice(1)}.* to shop`);
+  await using stack = new AsyncDisposableStack();
+  const pool = stack.adopt(createPool({ uri: url.href }), (pool) => pool.end());
+  const storage = mysqlStorage(pool);
+  await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "mail", () => {})] });
+  await storage.migrate();
+  const billing = consumer("billing", { handlers: { [Placed.name]: handle(Placed, () => {}) }, storage });
+
+  const setWaiting = (value: "on" | "off") =>
+    queryOnce(server.url, `set global rpl_semi_sync_source_enabled = ${value}`);
+  async function answerAfterWait(ask: () => Promise<unknown>): Promise<unknown> {
+    await Promise.all(coreOf(outbox, "test").background);
+    await setWaiting("on");
+    let isAnswered = false;
+    const answer = ask().catch((error) => error).finally(() => isAnswered = true);
+    try {
+      const waiting = "select id from information_schema.processlist where state like 'Waiting for semi-sync ACK%'";
+      await waitFor(async () => isAnswered || (await queryOnce(server.url, waiting)).length, { what: "a wait" });
+      assert.equal(isAnswered, false, "answered without the replica");
+    } finally {
+      await setWaiting("off");
+    }
+    return await answer;
+  }
+  const fireOwn = (onDuplicate: "throw" | "ignore") =>
+    outbox.transaction((tx) => fire(tx, Placed({ id: 1 }), { dedupeKey: "order-1", onDuplicate }));
+  const id = await fireOwn("throw");
+  await receiveMessage(billing, messageOf(1));
+
+  assert.equal(await answerAfterWait(() => fireOwn("ignore")), id);
+  assert.ok(await answerAfterWait(() => fireOwn("throw")) instanceof DuplicateEvent);
+  assert.equal(await answerAfterWait(() => receiveMessage(billing, messageOf(1))), "duplicate");
+  assert.deepEqual(await answerAfterWait(() => requeueDead(outbox)), { requeued: 0 });
+  const cancel = () => outbox.transaction((tx) => cancelDeliveries(tx, { key: "2", reason: "it was cancelled" }));
+  assert.deepEqual(await answerAfterWait(cancel), { cancelled: 0 });
+  assert.deepEqual(await queryOnce(server.url, "select slot from owed_locks"), []);
+
+  const connection = stack.adopt(await pool.getConnection(), (connection) => connection.release());
+  await connection.beginTransaction();
+  const fireJoined = () => fire(joinTransaction(outbox, connection), Placed({ id: 1 }), { dedupeKey: "order-1" });
+  assert.ok(await answerAfterWait(fireJoined) instanceof DuplicateEvent);
+  await connection.rollback();
 });
 
 it("on MySQL, check notes an account that cannot see the replication group", async () => {

@@ -25,6 +25,7 @@ const PINNED = {
     "12 declarations fdb92b7173da5bf60ab528c1f973077c26204d26410df8895d439f20431275bd",
     "13 safe_defaults 67d4b52270c907b746fcd4d5e545ac22a2c0cb8b49887a0895a0b6bf0feaa331",
     "14 message_order cb1f0a3dbe5d0c728a09ed7663a24319d2ba29c5712fe6b6505a8dc84be5e02b",
+    "15 durable_duplicates 9a895d994599141a20f9b643f44f1f336bb04c511f14125037d73d0b76546672",
   ],
   mysql: [
     "1 tables d21739cda0b0c0c88283cf30627dcdf5e3173b92ad5fea0a77df1230ef6382c5",

@@ -4,6 +4,7 @@ const OVERDUE = "tests/clusters/standby_wait/overdue_commit.test.ts";
 const OTHERS = "tests/clusters/standby_wait/other_requests.test.ts";
 const DIAGNOSIS = "tests/clusters/standby_wait/diagnosis.test.ts";
 const CANCELLED = "tests/clusters/standby_wait/cancelled_wait.test.ts";
+const DONE = "tests/clusters/standby_wait/already_done.test.ts";
 const MYSQL = "tests/clusters/standby_wait/mysql.slow.test.ts";
 
 const RECEIVER = "of a receiver stays invisible";
@@ -43,7 +44,7 @@ export const standbyMutants: readonly Mutant[] = [
       RECEIVER,
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", OTHERS, [
+  ...mutantsOf("src/storage/postgres/statements/stalled_sessions.ts", OTHERS, [
     [
       "Standby: a waiting commit is not a stalled session",
       "and activity.wait_event = 'ClientRead'",
@@ -64,6 +65,24 @@ export const standbyMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", CANCELLED, [
     ["Standby: claims wait for it", " and not ${HAS_SYNCHRONOUS_STANDBY}", "", "is not delivered"],
+  ]),
+  ...mutantsOf("src/storage/postgres/append.ts", DONE, [
+    ["Standby: an ignored duplicate waits", "await tx.send(awaitStandby(), [], false)", "void 0", "may only fire"],
+  ]),
+  ...mutantsOf("src/firing/transaction.ts", DONE, [
+    ["Standby: DuplicateEvent waits after a rollback", "else this.duplicateOn = server;", "", "a savepoint's"],
+    [
+      "Standby: DuplicateEvent waits in a join",
+      "await confirmBesideJoined(this.core, server)",
+      "void 0",
+      "may only fire",
+    ],
+  ]),
+  ...mutantsOf("src/consuming/receive.ts", DONE, [
+    ["Standby: a duplicate message waits", "if (standbyServer) await", "if (false) await", "a resent message"],
+  ]),
+  ...mutantsOf("src/operations/shared/unchanged.ts", DONE, [
+    ["Standby: an operation without changes waits", "count === 0 && !dryRun", "false", "a requeue"],
   ]),
   ...mutantsOf("src/consuming/execute.ts", OVERDUE, [
     [

@@ -6,7 +6,7 @@ import { NO_STANDBY, type StandbyState } from "../../contract/standby.ts";
 import type { Run, Statement } from "../drivers/client.ts";
 import { isPostgresJsClient } from "../drivers/postgresjs/adapter.ts";
 import { isVersion4 } from "../drivers/postgresjs/versions.ts";
-import { HAS_SYNCHRONOUS_STANDBY } from "../statements/fragments/session.ts";
+import { COMMITS_NEED_STANDBY } from "../statements/fragments/session.ts";
 import { query, statement } from "../statements/statement.ts";
 
 const log = logger(["storage", "postgres"]);
@@ -21,9 +21,7 @@ const STANDBY_STATE = statement({
   name: "standby_state",
   sql: (_, columns) => `
     select ${columns}
-    where ${HAS_SYNCHRONOUS_STANDBY}
-      and current_setting('synchronous_commit') not in ('off', 'local')
-      and not pg_is_in_recovery()`,
+    where ${COMMITS_NEED_STANDBY}`,
   columns: {
     standbyNames: text("current_setting('synchronous_standby_names')"),
     connectedStandbys: integer(`(

@@ -14,6 +14,7 @@ import { FIRE_FUNCTION } from "./011_fire_function.ts";
 import { DECLARATIONS } from "./012_declarations.ts";
 import { SAFE_DEFAULTS } from "./013_safe_defaults.ts";
 import { MESSAGE_ORDER } from "./014_message_order.ts";
+import { DURABLE_DUPLICATES } from "./015_durable_duplicates.ts";
 
 /** Append-only. Never change a released text: databases store its checksum. */
 const STEPS: readonly { readonly name: string; readonly text: string }[] = [
@@ -31,6 +32,7 @@ const STEPS: readonly { readonly name: string; readonly text: string }[] = [
   { name: "declarations", text: DECLARATIONS },
   { name: "safe_defaults", text: SAFE_DEFAULTS },
   { name: "message_order", text: MESSAGE_ORDER },
+  { name: "durable_duplicates", text: DURABLE_DUPLICATES },
 ];
 
 /** The number of migrations in 0.1.0. */

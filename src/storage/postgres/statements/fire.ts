@@ -9,7 +9,7 @@ import { variants } from "../../sql/statement.ts";
 import { stampOrNull } from "../timestamps.ts";
 import { appendOne } from "./append_one.ts";
 import { digestOf, dueTimeOf, NEW_DELIVERIES, newDeliveriesIn } from "./fragments/deliveries.ts";
-import { isInMarkedTransaction, MARK } from "./fragments/session.ts";
+import { DATABASE_ID, isInMarkedTransaction, MARK, STANDBY_SERVER } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 
@@ -38,15 +38,6 @@ const NEW_EVENTS: parameter.Type<readonly NewEvent[]> = parameter.json((events) 
 const DEDUPE_KEYS: parameter.Type<readonly Pick<NewEvent, "id" | "name" | "dedupeKey">[]> = parameter.json((events) =>
   events.map(({ id, name, dedupeKey }) => ({ id, name, dedupe_key: dedupeKey }))
 );
-
-/**
- * Identifies the database, to tell whether a transaction is on the outbox's. It uses the server's start time, because a
- * copy of the server shares every stored identifier. Null on a standby.
- */
-const DATABASE_ID = nullable(text(`
-  case when not pg_is_in_recovery() then
-    current_database()::text || ' ' || extract(epoch from pg_postmaster_start_time())::text
-  end`));
 
 /** Builds the statements for firing. `owed` is the schema's quoted name. */
 export function fireStatements(owed: string) {
@@ -127,7 +118,11 @@ export function fireStatements(owed: string) {
           where event.name = skipped.name and event.dedupe_key = skipped.dedupe_key
           limit 1
         ) existing`,
-      columns: { skippedId: text("skipped.id"), existingId: text("existing.id") },
+      columns: {
+        skippedId: text("skipped.id"),
+        existingId: text("existing.id"),
+        standbyServer: nullable(text(STANDBY_SERVER)),
+      },
     }),
 
     /**
@@ -172,7 +167,7 @@ export function fireStatements(owed: string) {
       columns: ({ mark }) => ({
         // A standby cannot assign transaction ids.
         transactionId: nullable(text("case when not pg_is_in_recovery() then pg_current_xact_id() end")),
-        databaseId: DATABASE_ID,
+        databaseId: nullable(text(DATABASE_ID)),
         newMark: nullable(
           text(`case when not ${isInMarkedTransaction(mark)} then set_config('owed.joined', ${mark}, true) end`),
         ),
@@ -201,7 +196,7 @@ export function fireStatements(owed: string) {
     databaseId: statement({
       name: "database_id",
       sql: (_, columns) => `select ${columns}`,
-      columns: { id: DATABASE_ID },
+      columns: { id: nullable(text(DATABASE_ID)) },
     }),
   };
 }

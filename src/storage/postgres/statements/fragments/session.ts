@@ -104,6 +104,23 @@ function lowerTimeout(setting: string, ms: string): string {
 export const HAS_SYNCHRONOUS_STANDBY =
   "(current_setting('synchronous_standby_names') <> '' and current_setting('max_wal_senders') <> '0')";
 
+/** Whether this session's commits wait for that standby. */
+export const COMMITS_NEED_STANDBY = `${HAS_SYNCHRONOUS_STANDBY}
+  and current_setting('synchronous_commit') not in ('off', 'local')
+  and not pg_is_in_recovery()`;
+
+/**
+ * Identifies the database, as to tell whether a transaction is on the outbox's. It uses the server's start time, because
+ * a copy of the server shares every stored identifier. Null on a standby.
+ */
+export const DATABASE_ID = `
+  case when not pg_is_in_recovery() then
+    current_database()::text || ' ' || extract(epoch from pg_postmaster_start_time())::text
+  end`;
+
+/** The `DATABASE_ID` if this session's commits need a standby, and null otherwise. */
+export const STANDBY_SERVER = `case when ${COMMITS_NEED_STANDBY} then ${DATABASE_ID} end`;
+
 /** The start-up option of the sessions in which `SKIP_FLUSH` has an effect. They run only single statements. */
 export const MAY_SKIP_FLUSH = "-c owed.may_skip_flush=on";
 
