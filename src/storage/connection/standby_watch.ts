@@ -2,7 +2,6 @@ import { errorType, logger } from "../../util/log.ts";
 import { forgetWarning, hasWarned, warnOnce } from "../../util/once.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../util/shared_timer.ts";
 import {
-  type Confirmation,
   describeStandbyWait,
   LOST_MAJORITY,
   MAJORITY_HINT,
@@ -27,7 +26,6 @@ export interface StandbySource {
   address(): string;
   /** Implements `StorageStandby.inspect`. The caller stops waiting after `timeoutMs`, if it gives one. */
   inspect(timeoutMs?: number): Promise<StandbyState>;
-  readonly confirm: StorageStandby["confirm"];
 }
 
 /**
@@ -39,7 +37,7 @@ export interface StandbySource {
  * relays and consumers are refused for as long as the server says that commits wait. The application's own transactions
  * are never refused: they may only read, or not need the standby.
  */
-export class StandbyWatch implements StorageStandby {
+export class StandbyWatch implements Omit<StorageStandby, "confirm"> {
   readonly #source: StandbySource;
   #isGuarding = false;
   #wasWaiting = false;
@@ -97,15 +95,6 @@ export class StandbyWatch implements StorageStandby {
     return this.#isGuarding ? this.admitWrite(what).then(write) : write();
   }
 
-  async confirm(what: string, confirmation: Confirmation): Promise<void> {
-    const slowCommit = this.timeCommit();
-    try {
-      await this.#source.confirm(what, confirmation);
-    } finally {
-      cancelTimer(slowCommit);
-    }
-  }
-
   close(): void {
     this.#isClosed = true;
     if (this.#recheck !== undefined) cancelTimer(this.#recheck);
@@ -154,4 +143,18 @@ export class StandbyWatch implements StorageStandby {
       this.#recheck = startTimer(RECHECK_MS, this.#askInBackground);
     }
   }
+}
+
+/** Makes a storage's `standby` from its watch and its backend's `confirm`, whose wait the watch then logs. */
+export function standbyOf(watch: StandbyWatch, confirm: StorageStandby["confirm"]): StorageStandby {
+  return {
+    inspect: () => watch.inspect(),
+    isWaiting: () => watch.isWaiting(),
+    wasWaiting: () => watch.wasWaiting(),
+    guard: (what, write) => watch.guard(what, write),
+    confirm(what, confirmation) {
+      const slowCommit = watch.timeCommit();
+      return confirm(what, confirmation).finally(() => cancelTimer(slowCommit));
+    },
+  };
 }

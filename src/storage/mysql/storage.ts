@@ -49,6 +49,8 @@ import { renew, settle, settleIn, type SettleOptions } from "./settle.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { MysqlTransaction } from "./transaction.ts";
 import { releaseSharedTimer } from "../../util/shared_timer.ts";
+import { standbyOf } from "../connection/standby_watch.ts";
+import { confirm } from "./confirm.ts";
 
 /** MySQL has no notifications, so a wake-up reaches only the relays of this process. */
 const listeners = new Set<{ readonly channel: string; readonly onWake: () => void }>();
@@ -78,7 +80,7 @@ export class MysqlStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.operations = new MysqlOperations(runner, connections);
     this.inbox = new MysqlInbox(runner, connections);
     this.failover = { isReadOnly: () => connections.isReadOnly(), onError: (error) => connections.onError(error) };
-    this.standby = connections.standby;
+    this.standby = standbyOf(connections.standby, (what, confirmation) => confirm(connections, what, confirmation));
     this.capabilities = {
       singleWriter: false,
       maxConcurrency: 1_000,

@@ -63,6 +63,8 @@ import { releaseSharedTimer } from "../../util/shared_timer.ts";
 import { explainFullLockTable } from "./full_lock_table.ts";
 import { completeTakeovers, type Leases } from "./takeover.ts";
 import { StalledSessions } from "./stalled_sessions.ts";
+import { standbyOf } from "../connection/standby_watch.ts";
+import { confirm } from "./confirm.ts";
 
 const log = logger(["storage"]);
 
@@ -100,7 +102,7 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.#stalledSessions = new StalledSessions(this.#statements.endStalled);
     this.operations = new PostgresOperations(runner, schema);
     this.failover = connections.failover;
-    this.standby = connections.standby;
+    this.standby = standbyOf(connections.standby, (what, confirmation) => confirm(connections, what, confirmation));
     this.inbox = new PostgresInbox(runner);
     this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
     // `yielding` holds no lock here, so there is nothing to re-enter.

@@ -48,7 +48,6 @@ import { StartingDatabase } from "./starting_database.ts";
 import { ManagedTransaction, ORDINARY, type TransactionCommands, xaCommands } from "./managed_transaction.ts";
 import { StandbyWatch } from "../../connection/standby_watch.ts";
 import { inspectStandby } from "../standby.ts";
-import { confirm } from "../confirm.ts";
 
 /** The pool and timeout of a session's statements. */
 export type SessionKind = keyof typeof SESSION_KINDS;
@@ -93,7 +92,6 @@ export class Connections {
   readonly standby: StandbyWatch = new StandbyWatch({
     address: () => this.address,
     inspect: () => inspectStandby(this.session("inspect the database", "work, short timeout")),
-    confirm: (what, confirmation) => confirm(this, what, confirmation),
   });
   /** Set by the storage, to explain a missing table. */
   pendingMigrations: () => Promise<readonly Migration[]> = () => Promise.resolve([]);

@@ -63,7 +63,6 @@ import { UrlSource } from "./url_source.ts";
 import { StandbyWatch } from "../../connection/standby_watch.ts";
 import { NO_STANDBY, type StandbyState } from "../../contract/standby.ts";
 import { inspectStandby, mayWrite, warnIfWaitCancelled } from "./standby.ts";
-import { confirm } from "../confirm.ts";
 
 /** How long a replaced pool may finish its commits before its connections are destroyed. */
 const DRAIN_TIMEOUT_SECONDS = 10;
@@ -101,7 +100,6 @@ export class Connections<Tx> {
   readonly standby: StandbyWatch = new StandbyWatch({
     address: () => this.address,
     inspect: (timeoutMs) => this.#inspectStandby(timeoutMs),
-    confirm: (what, confirmation) => confirm(this, what, confirmation),
   });
   /** Whether the database has one connection, so that a transaction blocks every other statement. */
   readonly isSingle: boolean;
