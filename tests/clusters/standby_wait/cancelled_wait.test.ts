@@ -31,8 +31,29 @@ it("an event is not delivered before the standby has it, and the log says that t
   await untilWarned(logs, /a commit was cancelled while it waited for the synchronous standby/);
 
   const delivering = deliverPending(outbox);
-  await waitFor(() => primary.waitingCommits(), { what: "the claim, or else the outcome, to wait" });
+  // Not just any statement, because the fire's declaration waits too.
+  const claims = "pg_stat_activity where wait_event = 'SyncRep' and query ~ '^with locked'";
+  await waitFor(async () => mailed.length || await primary.count(claims), { what: "the claim to wait, or the mail" });
   assert.deepEqual(mailed, []);
   await primary.endWait();
   assert.deepEqual(await delivering, { succeeded: 1 });
+});
+
+it("without a standby, only a long run of claims skips the flush", async () => {
+  await using primary = await Primary.start();
+  const { storage, schema } = await primary.open("a bare URL");
+  await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "mail", () => {})] });
+  await primary.admin.unsafe(`
+    create table ${schema}.commits (id serial, mode text);
+    create function ${schema}.note() returns trigger language plpgsql
+      as 'begin insert into ${schema}.commits (mode) values (current_setting(''synchronous_commit'')); return null; end';
+    create trigger note after update on ${schema}.deliveries for each row execute function ${schema}.note()`);
+  const claim = () => storage.claim({ worker: "w", receivers: [{ key: "mail", leaseMs: 600_000 }], limit: 1 });
+  for (const id of [1, 2]) {
+    await outbox.transaction((tx) => fire(tx, Placed({ id })));
+    for (let i = 0; i < STATEMENTS_WORTH_A_LOGIN; i++) await claim();
+  }
+
+  const commits = await primary.admin.unsafe(`select mode from ${schema}.commits order by id`);
+  assert.deepEqual(commits.map(({ mode }) => mode), ["on", "off"]);
 });
