@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import process, { env } from "node:process";
 import { promisify } from "node:util";
-import { hasMicromamba, installCondaPackage } from "./conda.ts";
+import { natsProgram, rabbitmqProgram, redisProgram } from "./broker_programs.ts";
 import { installPackage } from "./debian.ts";
 import { freePort } from "./free_port.ts";
 import { waitFor } from "./wait_for.ts";
@@ -33,10 +33,8 @@ export interface OwnBroker extends RunningBroker {
 
 interface Recipe {
   readonly name: string;
-  /** The Debian or Ubuntu package. */
-  readonly aptPackage: string;
-  /** The executable. For RabbitMQ this is not Debian's wrapper script, which requires the rabbitmq user. */
-  readonly program: string;
+  /** Installs the broker if it is missing, and returns the path of its program. */
+  readonly install: () => string;
   /** The shell command that starts it, with the directory in `$1` and ports from `$2`. */
   readonly start: string;
   readonly ports: number;
@@ -51,8 +49,7 @@ interface Recipe {
 const brokers = {
   REDIS_URL: {
     name: "Redis",
-    aptPackage: "redis-server",
-    program: "/usr/bin/redis-server",
+    install: redisProgram,
     start: `"$0" --bind 127.0.0.1 --port $2 --dir "$1" --save "" --appendonly yes --maxmemory-policy noeviction &`,
     ports: 1,
     url: (port) => `redis://127.0.0.1:${port}`,
@@ -62,8 +59,7 @@ const brokers = {
   // Starts a private Erlang name server too; otherwise a shared one would start and outlive the tests.
   AMQP_URL: {
     name: "RabbitMQ",
-    aptPackage: "rabbitmq-server",
-    program: "/usr/lib/rabbitmq/bin/rabbitmq-server",
+    install: rabbitmqProgram,
     start: `
 export HOME="$1" ERL_EPMD_PORT=$4 RABBITMQ_NODENAME="owed$2@localhost" RABBITMQ_DIST_PORT=$3 \\
   RABBITMQ_MNESIA_BASE="$1/data" RABBITMQ_LOG_BASE="$1/logs" RABBITMQ_CONF_ENV_FILE=/dev/null \\
@@ -80,8 +76,7 @@ epmd -address 127.0.0.1 -port $4 & names=$!
   },
   NATS_URL: {
     name: "NATS",
-    aptPackage: "nats-server",
-    program: "/usr/sbin/nats-server",
+    install: natsProgram,
     start: `"$0" -a 127.0.0.1 -p $2 -js -sd "$1/jetstream" &`,
     ports: 1,
     url: (port) => `nats://127.0.0.1:${port}`,
@@ -91,8 +86,11 @@ epmd -address 127.0.0.1 -port $4 & names=$!
   // librdkafka's mock broker, kept alive by a consumer. It needs no Java; tests/clusters/kafka has real Kafka.
   KAFKA_URL: {
     name: "Kafka",
-    aptPackage: "kcat",
-    program: "/usr/bin/kcat",
+    install() {
+      const program = "/usr/bin/kcat";
+      installPackage({ name: "Kafka", aptPackage: "kcat", program }, "set KAFKA_URL to a running broker's URL");
+      return program;
+    },
     start: `"$0" -b none -X test.mock.num.brokers=1 -X debug=mock -C -t warm &`,
     ports: 0,
     url: (_, output) => `kafka://${/bootstrap\.servers=([\d.:]+)/.exec(output)![1]}`,
@@ -139,31 +137,11 @@ export async function openBroker(variable: Broker): Promise<RunningBroker> {
   return await startBroker(variable);
 }
 
-/** Which RabbitMQ the tests start: conda-forge's 4.2 if micromamba is installed, unless `OWED_TEST_RABBITMQ` says otherwise. */
-export function rabbitmqSource(): "conda" | "debian" {
-  const source = env.OWED_TEST_RABBITMQ || (hasMicromamba() ? "conda" : "debian");
-  if (source === "conda" || source === "debian") return source;
-  throw new Error(`OWED_TEST_RABBITMQ must be "conda" or "debian", got "${source}"`);
-}
-
-/** Installs the broker if it is missing, and returns the path of its program. */
-function install(variable: Broker): string {
-  if (variable === "AMQP_URL" && rabbitmqSource() === "conda") {
-    try {
-      return join(installCondaPackage("rabbitmq-server", "4.2"), "bin/rabbitmq-server");
-    } catch (cause) {
-      throw new Error("Cannot install RabbitMQ with micromamba; set OWED_TEST_RABBITMQ=debian instead", { cause });
-    }
-  }
-  installPackage(brokers[variable], `set ${variable} to a running broker's URL`);
-  return brokers[variable].program;
-}
-
 /** Starts a private broker, installing it if it is missing. `rabbitmqConfig` is appended to rabbitmq.conf. */
 export async function startBroker(variable: Broker, rabbitmqConfig = ""): Promise<OwnBroker> {
   const recipe: Recipe = brokers[variable];
   const { name, start, ports: count, url: urlOf } = recipe;
-  const program = install(variable);
+  const program = recipe.install();
   const user = otherUser();
   const folder = mkdtempSync(join(tmpdir(), `owed-${name.toLowerCase()}-`));
   if (user) execFileSync("chown", [`${user.uid}:${user.gid}`, folder]);
@@ -175,7 +153,7 @@ export async function startBroker(variable: Broker, rabbitmqConfig = ""): Promis
       ...user,
       cwd: folder,
       detached: true,
-      // conda-forge's RabbitMQ needs the Erlang installed beside it.
+      // RabbitMQ needs the Erlang installed beside it.
       env: { PATH: `${dirname(program)}:${env.PATH ?? ""}`, LC_ALL: "C", EXTRA_CONFIG: rabbitmqConfig },
       stdio: ["pipe", "ignore", "ignore"],
     });

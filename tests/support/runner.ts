@@ -22,6 +22,9 @@ interface Summary {
 
 const options = readRunnerOptions(process.argv.slice(2));
 
+// Both the runner and the test processes start brokers.
+Object.assign(process.env, options.brokerVersions);
+
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
 // Deno has no per-test timeout, so limit each process. One that runs all of core gets longer.

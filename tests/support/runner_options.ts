@@ -21,6 +21,9 @@ With a path, --filter or --slow, it runs each under both.
   --all                    also the slow files, every runtime, and every topic on every driver
   --postgres 16,17         on these versions; by default Deno uses the oldest supported, and the others the newest
   --mysql 8.0,9            on these versions
+  --nats 2.15              start this version of NATS: 2.9, 2.10 or 2.15; by default the system's
+  --rabbitmq 4.3           start this version of RabbitMQ, from 3.10 to 4.3; by default 4.2
+  --redis 6.2              start this version of Redis, or of Valkey as valkey-9.1; by default the system's
   --verbose                print the output of passing files too`;
 
 export interface RunnerOptions {
@@ -35,6 +38,8 @@ export interface RunnerOptions {
   readonly bunVersion: string | undefined;
   readonly postgresVersions: readonly number[] | undefined;
   readonly mysqlVersions: readonly string[] | undefined;
+  /** The environment variables that choose the brokers' versions. */
+  readonly brokerVersions: Readonly<Record<string, string>>;
   readonly verbose: boolean;
 }
 
@@ -58,6 +63,9 @@ function parse(args: string[]): RunnerOptions {
       filter: text,
       postgres: text,
       mysql: text,
+      nats: text,
+      rabbitmq: text,
+      redis: text,
       "bun-version": text,
       deno: flag,
       bun: flag,
@@ -93,6 +101,14 @@ function parse(args: string[]): RunnerOptions {
     bunVersion: values["bun-version"],
     postgresVersions: versionsOf("--postgres", values.postgres)?.map(Number),
     mysqlVersions: versionsOf("--mysql", values.mysql),
+    brokerVersions: Object.fromEntries((["nats", "rabbitmq", "redis"] as const).flatMap((name) => {
+      const version = values[name];
+      if (version === undefined) return [];
+      if (!/^(system|(valkey-)?\d+\.\d+)$/.test(version)) {
+        throw new Error(`--${name} takes one version, not "${version}"`);
+      }
+      return [[`OWED_TEST_${name.toUpperCase()}`, version]];
+    })),
     verbose: values.verbose,
   };
 }

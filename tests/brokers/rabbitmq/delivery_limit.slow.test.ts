@@ -5,7 +5,8 @@ import { type Channel, connect } from "amqplib";
 import { rabbitmqSubscription } from "../../../src/brokers/rabbitmq/mod.ts";
 import { rabbitmqTasks, workRabbitmqTasks } from "../../../src/brokers/rabbitmq/tasks.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { brokerUrl, rabbitmqSource, startBroker } from "../../support/brokers.ts";
+import { rabbitmqVersion } from "../../support/broker_programs.ts";
+import { brokerUrl, startBroker } from "../../support/brokers.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 const QUORUM = { durable: true, arguments: { "x-queue-type": "quorum" } };
@@ -100,7 +101,7 @@ describe("RabbitMQ's delivery limit", () => {
   });
 
   it("where quorum is the default type, new task queues keep messages and existing ones warn", {
-    skip: rabbitmqSource() === "debian" && "needs RabbitMQ 4",
+    skip: !rabbitmqVersion().startsWith("4.") && "needs RabbitMQ 4",
   }, async () => {
     await using broker = await startBroker("AMQP_URL", "default_queue_type = quorum");
     const logs = await recordLogs();

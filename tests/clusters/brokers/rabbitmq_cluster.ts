@@ -1,10 +1,10 @@
 import { Buffer } from "node:buffer";
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { type Channel, connect } from "amqplib";
-import { installCondaPackage } from "../../support/conda.ts";
+import { rabbitmqProgram } from "../../support/broker_programs.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { ServerProcess } from "../server_process.ts";
 import { type Cluster, clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
@@ -19,7 +19,7 @@ const COPIES = "copies";
 export const rabbitmqCluster: ClusterKind = { name: "RabbitMQ cluster", start };
 
 async function start(): Promise<Cluster> {
-  const bin = join(installCondaPackage("rabbitmq-server", "4.2"), "bin");
+  const bin = dirname(rabbitmqProgram());
   await using cleanup = new AsyncDisposableStack();
   const folder = clusterFolder(cleanup);
   const { nodes, isolate } = await startErlangNetwork(bin, folder, cleanup);
