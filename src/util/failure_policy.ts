@@ -36,6 +36,8 @@ export type FailureCause =
   | "sessionGone"
   /** A gateway may have passed the request on, and got no valid reply. */
   | "gatewayError"
+  /** The broker remembers the message's id from an earlier send, but has not stored the message. */
+  | "duplicateNotStored"
   /** The error is not in the service's list. */
   | "unknown"
   /** The connection ended after the request was sent. */
@@ -72,6 +74,7 @@ const POLICY: Readonly<Record<FailureCause, readonly [Blame, description: string
   lossySetup: ["outage", "refused, because its setup can lose messages"],
   sessionGone: ["outage", "session lost"],
   gatewayError: ["either", "gateway error"],
+  duplicateNotStored: ["either", "it takes a message that it has not stored for a duplicate"],
   unknown: ["either", "unknown cause"],
   connectionLost: ["either", "connection lost"],
   noReply: ["either", "no reply"],

@@ -9,6 +9,8 @@ const CAUSES: CauseTable = [
   ["credentialsRejected", /AuthorizationError|UserAuthenticationExpiredError/],
   ["connectionLimit", /maximum (account active )?connections exceeded/i],
   ["streamFull", /Error 10077 maximum (messages|bytes) exceeded/],
+  // A cluster remembers an id from the moment that it gets the message, and some versions even if they reject it.
+  ["duplicateNotStored", /Error 10158 |takes it for a duplicate/],
   // The limits of an account or a server, and a failed write.
   ["full", /Error (10002|10023|10028|10047|10077) /],
   // A cluster without a leader, or a stream or consumer that is offline or sealed.
