@@ -38,8 +38,8 @@ export interface Cluster extends AsyncDisposable {
 export interface ClusterKind {
   /** The heading above the example. */
   readonly name: string;
-  /** By default, every host is on this machine. */
-  start(options?: { readonly network?: Network }): Promise<Cluster>;
+  /** By default, every host is on this machine, and runs the version that the test run has chosen. */
+  start(options?: { readonly network?: Network; readonly version?: string | undefined }): Promise<Cluster>;
   /** The example's code, if it cannot run as the guide has it. */
   example?(): string;
   /** Changes the example so that its client connects to the first listed host, if it would choose one at random. */

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type JetStreamManager, jetstreamManager, type StreamState } from "@nats-io/jetstream";
 import { connect } from "@nats-io/transport-node";
-import { installPackage } from "../../support/debian.ts";
+import { isAtLeast, natsProgram } from "../../support/broker_programs.ts";
 import { SINGLE_MACHINE } from "../network.ts";
 import { ServerProcess } from "../server_process.ts";
 import {
@@ -17,12 +16,7 @@ import {
   waitForCluster,
 } from "./cluster.ts";
 
-const NATS = { name: "NATS", aptPackage: "nats-server", program: "/usr/sbin/nats-server" };
 const STREAM = "facts";
-
-function isBefore211(): boolean {
-  return /v2\.(\d|10)\./.test(execFileSync(NATS.program, ["--version"], { encoding: "utf8" }));
-}
 
 /** Three servers with JetStream. Each is named after its port. */
 export const natsCluster: ClusterKind = {
@@ -31,8 +25,8 @@ export const natsCluster: ClusterKind = {
     assert.ok(example.includes("connect({ servers,"));
     return example.replace("connect({ servers,", "connect({ servers, noRandomize: true,");
   },
-  async start({ network = SINGLE_MACHINE } = {}) {
-    installPackage(NATS);
+  async start({ network = SINGLE_MACHINE, version } = {}) {
+    const program = natsProgram(version);
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);
     const [ports, routePorts, httpPorts] = [await freePorts(3), await freePorts(3), await freePorts(3)];
@@ -50,7 +44,7 @@ export const natsCluster: ClusterKind = {
         jetstream { store_dir: "${folder}/${port}" }
         cluster { name: test, listen: "${machine.address}:${routePorts[index]}", routes: ${routes} }\n`,
       );
-      const command = { program: NATS.program, args: ["-c", path], logPath: `${path}.log` };
+      const command = { program, args: ["-c", path], logPath: `${path}.log` };
       const server = new ServerProcess(machine.place(command));
       cleanup.use(server).start();
       return { machine, port, servers: [server] };
@@ -107,7 +101,7 @@ export const natsCluster: ClusterKind = {
           }
           return bodies;
         }),
-      divergence: isBefore211() ? divergence : undefined,
+      divergence: isAtLeast(program, "2.11") ? undefined : divergence,
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },
