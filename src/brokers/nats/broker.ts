@@ -4,7 +4,7 @@ import { type Duration, millisecondsOf } from "../../util/duration.ts";
 import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import { encodeHeader } from "../../messaging/cloud_event.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
-import { beforeSending, blameFor, type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
+import { beforeSending, type FailureCause, withFailureCause } from "../../util/failure_policy.ts";
 import { logger } from "../../util/log.ts";
 import { causeOf } from "./causes.ts";
 import { Failover, ping } from "./connection.ts";
@@ -45,7 +45,7 @@ export interface NatsBrokerOptions extends LossOptions {
   readonly subjectPrefix?: string;
   /**
    * The replicas of a stream that this adapter creates, 1 to 5. Set it on publishers and subscriptions. Default: 3 on a
-   * cluster, and otherwise 1.
+   * cluster, where 1 needs `acceptLoss`, and otherwise 1.
    */
   readonly replicas?: number;
   /** The deduplication window of a stream that this adapter creates, at least 100 ms. Default 2 minutes. */
@@ -66,8 +66,8 @@ const OR_USE_MAX_AGE = "or replace it with max_age, because consuming frees no s
  * Publishes to one NATS JetStream stream and waits for its acknowledgement. The stream drops a republished message
  * within its duplicate window. The message id combines the event id and subject, so one event can go to several topics.
  * An existing stream is used unchanged; it must have `limits` retention and cover all subjects under the prefix.
- * Publishing waits, without using attempts, while the stream is full, is in memory or has a limit that discards old
- * messages.
+ * Publishing waits, without using attempts, while the stream is full or can lose messages: if it is in memory, writes
+ * asynchronously, has one replica on a cluster, or has a limit that discards old messages.
  *
  * @param client a JetStream client, or a function that creates one on first send and again once the connection is
  * closed. The client handles reconnects, and its `timeout` limits the wait for an acknowledgement
@@ -216,13 +216,13 @@ class Sender {
     // Skip the API check: a user who may publish may lack permission to read account info.
     const { streams } = await client.jetstreamManager(false);
     const since = performance.now();
-    const config = await declareStream(streams, this.#settings).catch((error) => {
+    const info = await declareStream(streams, this.#settings).catch((error) => {
       this.#failover.onFailure(client, error, since);
       if (!isLookupDenied(error)) throw error;
       this.#guard.skip(`read the settings of the stream "${stream}"`, describeClientError(error));
     });
-    this.#mayReadStream = config !== undefined;
-    if (config) this.#guard.refuse(lossRiskOf(stream, config));
+    this.#mayReadStream = info !== undefined;
+    if (info) this.#guard.refuse(lossRiskOf(stream, info));
   }
 
   #unusableStream(cause: FailureCause, error: unknown): Error {
@@ -264,8 +264,8 @@ function headersOf<T extends { set(name: string, value: string): unknown }>(
 
 function isUnanswered(error: unknown): boolean {
   const cause = causeOf(error);
-  // An unknown error is a reply, or the client's refusal of one message.
-  return blameFor(cause) === "either" && cause !== "unknown";
+  // The other ambiguous errors are replies, or the client's refusal of one message.
+  return cause === "noReply" || cause === "connectionLost";
 }
 
 /** Whether no stream responded, because it was deleted or its subjects changed. */
@@ -306,6 +306,10 @@ function failureOf(
   if (cause === "streamFull") {
     const full = `its stream "${stream}" is full (${describeClientError(error)})`;
     return needsRepair(name, cause, `${full}; raise its limit ${OR_USE_MAX_AGE}`, error);
+  }
+  if (cause === "duplicateNotStored") {
+    const ending = "it is sent again until NATS stores it, which may take the stream's duplicate window";
+    return needsRepair(name, cause, `the message was not confirmed (${describeClientError(error)}); ${ending}`, error);
   }
   const found = hasNoResponders(error)
     ? `no stream takes the subject "${subject}" any more`

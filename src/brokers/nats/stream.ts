@@ -35,6 +35,7 @@ export interface StreamConfig {
   readonly subjects?: readonly string[];
   readonly retention?: string;
   readonly storage?: string;
+  readonly persist_mode?: string;
   readonly num_replicas?: number;
   readonly max_msgs?: number;
   readonly max_bytes?: number;
@@ -43,6 +44,12 @@ export interface StreamConfig {
   readonly discard_new_per_subject?: boolean;
   readonly no_ack?: boolean;
   readonly duplicate_window?: number;
+}
+
+/** A stream, as the server reports it. */
+export interface StreamInfo {
+  readonly config: StreamConfig;
+  readonly cluster?: { readonly name?: string; readonly leader?: string };
 }
 
 const DEFAULT_WINDOW_MS = 120_000;
@@ -112,27 +119,22 @@ export function encodeToken(text: string): string {
 }
 
 /**
- * Creates the stream if missing, and returns its configuration. An existing stream is not modified, because its limits
+ * Creates the stream if missing, and returns its description. An existing stream is not modified, because its limits
  * and replicas are the operator's choice.
  *
  * @throws {Error} if the stream cannot work with owed, or the client cannot read it
  */
-export async function declareStream(streams: NatsStreams, settings: StreamSettings): Promise<StreamConfig> {
-  const { stream, subjectPrefix, duplicateWindowMs } = settings;
-  const { config, cluster } = await findOrCreate<{ config: StreamConfig; cluster?: { name?: string } }>(
-    () => streams.info(stream),
-    () => createStream(streams, settings),
-  );
+export async function declareStream(streams: NatsStreams, settings: StreamSettings): Promise<StreamInfo> {
+  const { stream, subjectPrefix, duplicateWindowMs, replicas = 1 } = settings;
+  const info = await findOrCreate<StreamInfo>(() => streams.info(stream), () => createStream(streams, settings));
+  const { config } = info;
   const reason = configProblem(config, subjectPrefix);
   if (reason !== undefined) throw new Error(`the stream "${stream}" is not fit for facts: ${reason}`);
   const { num_replicas: actual = 1 } = config;
-  // A single server also reports `cluster`, but without a name.
-  const { replicas = cluster?.name ? CLUSTER_REPLICAS : 1 } = settings;
   if (actual < replicas) {
     warnOnce(settings, "few replicas", null, () => {
       log.warn(
-        "the stream {stream} has {replicas} of {asked} replicas, so losing a server can lose its messages; run " +
-          '"nats stream edit {stream} --replicas {asked}", or pass replicas: {replicas} to keep it so',
+        'the stream {stream} has {replicas} of {asked} replicas; run "nats stream edit {stream} --replicas {asked}"',
         { stream, replicas: actual, asked: replicas },
       );
     });
@@ -149,7 +151,7 @@ export async function declareStream(streams: NatsStreams, settings: StreamSettin
       });
     });
   }
-  return config;
+  return info;
 }
 
 /** Its durable consumers inherit its replicas. A cluster that lacks servers, perhaps only now, never gets fewer. */
@@ -181,10 +183,24 @@ async function createStream(streams: NatsStreams, settings: StreamSettings): Pro
 }
 
 /** Finds a setting with which the stream drops confirmed messages, other than by their age. */
-export function lossRiskOf(stream: string, config: StreamConfig): LossRisk | undefined {
+export function lossRiskOf(stream: string, { config, cluster }: StreamInfo): LossRisk | undefined {
   const { storage, max_msgs = -1, max_bytes = -1, max_msgs_per_subject = -1, discard } = config;
   if (storage === "memory") {
     return { reason: `the stream "${stream}" is in memory`, remedy: "recreate it with file storage" };
+  }
+  if (config.persist_mode === "async") {
+    return {
+      reason: `the stream "${stream}" confirms a message before writing it`,
+      remedy: "recreate it without persist_mode: async",
+    };
+  }
+  // A single server also reports `cluster`: without a name or, if it is a leaf node, with its own.
+  if (config.num_replicas === 1 && cluster?.name && cluster.name !== cluster.leader) {
+    return {
+      reason: `the stream "${stream}" has one replica on a cluster`,
+      remedy: `run "nats stream edit ${stream} --replicas ${CLUSTER_REPLICAS}"`,
+      harmless: "on a single server that has a cluster's name",
+    };
   }
   const reason = `the stream "${stream}" discards unread messages at its limit`;
   const discarding = (settings: string): LossRisk => ({

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
-import { jetstream, type StreamConfig } from "@nats-io/jetstream";
+import { jetstream, JetStreamApiError, type StreamConfig } from "@nats-io/jetstream";
 import { connect, headers } from "@nats-io/transport-node";
 import { natsBroker } from "../../../src/brokers/nats/mod.ts";
+import { failureCauseOf } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { FOR_THE_WHOLE_TEST, keepServerState } from "../server_state.ts";
@@ -120,11 +121,35 @@ it("a NATS stream with one replica causes no warning on a single server", async 
   assert.deepEqual(logs.problems(), []);
 });
 
-it("a NATS message is not confirmed as the duplicate of one that was never stored", async () => {
-  await using place = new NatsFixture({ server: shared.url });
-  const client = await place.client();
-  // The reply of a 2.10 cluster to a message that its full stream has rejected before.
-  client.publish = () => Promise.resolve({ stream: place.stream, seq: 0, duplicate: true });
-  const broker = natsBroker(client, { headers, stream: place.stream });
-  await assert.rejects(send(broker, message(1)), isUnavailable(/not confirmed .*takes it for a duplicate/));
+// Slow tests get the answers below from real clusters and newer servers.
+describe("a NATS server's answer", () => {
+  const lossyStreams = [
+    ["with one replica on a cluster", {}, { name: "east", leader: "east-1" }, /has one replica on a cluster/],
+    ["that writes asynchronously", { persist_mode: "async" }, undefined, /without persist_mode: async/],
+  ] as const;
+  for (const [what, settings, cluster, refusal] of lossyStreams) {
+    it(`about a stream ${what} is refused`, async () => {
+      const config = { subjects: ["facts.>"], num_replicas: 1, ...settings };
+      const streams = { info: () => Promise.resolve({ config, cluster }), add: () => assert.fail() };
+      const client = { publish: () => assert.fail(), jetstreamManager: () => Promise.resolve({ streams }) };
+      await assert.rejects(send(natsBroker(client, { headers }), message(1)), isUnavailable(refusal));
+    });
+  }
+
+  const inProcess = new JetStreamApiError({
+    code: 409,
+    err_code: 10158,
+    description: "duplicate message id is in process",
+  });
+  const duplicates = {
+    "2.10": () => Promise.resolve({ stream: "facts", seq: 0, duplicate: true }),
+    "2.11": () => Promise.reject(inProcess),
+  };
+  for (const [version, publish] of Object.entries(duplicates)) {
+    it(`about the duplicate of a message that ${version} never stored is no confirmation`, async () => {
+      await using place = new NatsFixture({ server: shared.url });
+      const broker = natsBroker(Object.assign(await place.client(), { publish }), { headers, stream: place.stream });
+      await assert.rejects(send(broker, message(1)), (error) => failureCauseOf(error) === "duplicateNotStored");
+    });
+  }
 });

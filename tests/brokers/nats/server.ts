@@ -4,12 +4,14 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { natsProgram } from "../../support/broker_programs.ts";
 import type { RunningBroker } from "../../support/brokers.ts";
-import { installPackage } from "../../support/debian.ts";
 import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
 interface NatsServerOptions {
+  /** By default, the version that the test run has chosen. */
+  readonly version?: string;
   readonly jetstream?: boolean;
   /** Has the users admin, writer and reader, all with the password s3cret. */
   readonly users?: boolean;
@@ -17,7 +19,6 @@ interface NatsServerOptions {
   readonly config?: string;
 }
 
-const PROGRAM = "/usr/sbin/nats-server";
 const USERS = `authorization {
   users = [
     { user: admin, password: s3cret }
@@ -28,17 +29,17 @@ const USERS = `authorization {
 }
 `;
 
-/** Starts a private server from Debian's package. */
+/** Starts a private server. */
 export async function startNats(
-  { jetstream = true, users = false, config = "" }: NatsServerOptions = {},
+  { version, jetstream = true, users = false, config = "" }: NatsServerOptions = {},
 ): Promise<RunningBroker> {
-  installPackage({ name: "NATS", aptPackage: "nats-server", program: PROGRAM });
+  const program = natsProgram(version);
   const folder = mkdtempSync(join(tmpdir(), "owed-nats-"));
   const port = await freePort();
   const configuration = join(folder, "nats.conf");
   const store = jetstream ? `jetstream { store_dir: "${folder}" }\n` : "";
   writeFileSync(configuration, `listen: "127.0.0.1:${port}"\n${store}${users ? USERS : ""}${config}`);
-  const process = spawn(PROGRAM, ["-c", configuration], { stdio: "ignore" });
+  const process = spawn(program, ["-c", configuration], { stdio: "ignore" });
   const exited = once(process, "exit");
   await waitFor(() => isThere(port), { what: "NATS to start" });
   return {
