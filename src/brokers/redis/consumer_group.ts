@@ -29,6 +29,9 @@ export interface Entry {
   readonly message: IncomingMessage;
 }
 
+/** An entry in a reply. It has no fields if it was trimmed while it was pending. */
+type RawEntry = readonly [id: unknown, fields: readonly unknown[] | null];
+
 /** A worker's connections and identity in a consumer group. */
 export interface GroupMember {
   /** The connection for non-blocking commands. */
@@ -99,7 +102,7 @@ export class ConsumerGroup {
     const checked = this.#trims.check();
     const reply = await callWithTimeout(reading, "XREADGROUP", ...group, ...wait, "STREAMS", stream, ">");
     await checked;
-    return await this.#entriesOf(onlyStreamOf(reply), false);
+    return this.#entriesOf(onlyStreamOf(reply), false);
   }
 
   /** Claims idle messages, whose worker crashed or released them. */
@@ -107,10 +110,24 @@ export class ConsumerGroup {
     const { commands, queue, stream, worker, minIdleMs } = this.#member;
     const from = [`${minIdleMs}`, this.#cursor, "COUNT", `${count}`];
     const reply = await callWithTimeout(withByteReplies(commands), "XAUTOCLAIM", stream, queue.name, worker, ...from);
-    const [cursor, entries, dropped] = reply as [unknown, unknown, unknown[]?];
+    const [cursor, entries, dropped] = reply as [unknown, (RawEntry | null)[], unknown[]?];
     this.#cursor = textOf(cursor);
     if (dropped?.length) this.#logTrimmed(dropped.length);
-    return await this.#entriesOf(entries, true);
+    if (entries.some((entry) => !entry?.[1])) await this.#acknowledgeTrimmed();
+    return this.#entriesOf(entries, true);
+  }
+
+  /**
+   * Redis 6 keeps a trimmed entry pending, and `XAUTOCLAIM` hands it to this worker as a nil, without its id. Reading
+   * the worker's own pending entries gives the ids.
+   */
+  async #acknowledgeTrimmed(): Promise<void> {
+    const { commands, queue, stream, worker } = this.#member;
+    const reply = await callWithTimeout(commands, "XREADGROUP", "GROUP", queue.name, worker, "STREAMS", stream, "0");
+    const ids = onlyStreamOf(reply).filter(([, fields]) => !fields).map(([id]) => textOf(id));
+    if (ids.length === 0) return;
+    this.#logTrimmed(ids.length);
+    await callWithTimeout(commands, "XACK", stream, queue.name, ...ids);
   }
 
   /** Resets the idle time of these messages, so that other workers do not claim them. */
@@ -137,21 +154,12 @@ export class ConsumerGroup {
     await callWithTimeout(commands, "EVAL", LEAVE, "1", stream, queue.name, worker);
   }
 
-  async #entriesOf(reply: unknown, redelivered: boolean): Promise<Entry[]> {
-    const entries: Entry[] = [];
-    for (const [id, fields] of reply as [unknown, unknown[] | null][]) {
-      if (fields) {
-        entries.push({
-          id: textOf(id),
-          message: { ...toIncomingMessage(fields, this.#member.queue.topic), redelivered },
-        });
-      } else {
-        // Redis 6 keeps trimmed entries in the pending list.
-        this.#logTrimmed(1);
-        await this.acknowledge(textOf(id));
-      }
-    }
-    return entries;
+  #entriesOf(entries: readonly (RawEntry | null)[], redelivered: boolean): Entry[] {
+    return entries.flatMap((entry) => {
+      if (!entry?.[1]) return [];
+      const [id, fields] = entry;
+      return { id: textOf(id), message: { ...toIncomingMessage(fields, this.#member.queue.topic), redelivered } };
+    });
   }
 
   #logTrimmed(count: number): void {
@@ -168,9 +176,9 @@ export class ConsumerGroup {
 
 // Extracts the entries of a single-stream reply. RESP2 returns an array of pairs; clients represent RESP3's map as a
 // flat array, a Map or an object.
-function onlyStreamOf(reply: unknown): unknown {
+function onlyStreamOf(reply: unknown): readonly RawEntry[] {
   if (reply === null || reply === undefined) return [];
-  if (isInstance(reply, Map)) return [...reply.values()][0] ?? [];
+  if (isInstance(reply, Map)) return [...reply.values()][0] as RawEntry[] | undefined ?? [];
   if (!Array.isArray(reply)) return Object.values(reply)[0] ?? [];
   return (Array.isArray(reply[0]) ? reply[0] : reply)[1] ?? [];
 }

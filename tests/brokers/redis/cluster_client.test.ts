@@ -10,7 +10,7 @@ import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { freePort } from "../../support/free_port.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 
 type Cluster = LatestCluster;
 
@@ -24,7 +24,7 @@ async function openCluster(
   host: string,
 ): Promise<Cluster> {
   const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${await freePort()}`];
-  const { port, client: node } = cleanup.use(await startRedis(DEBIAN, "--cluster-enabled", "yes", ...address));
+  const { port, client: node } = cleanup.use(await startRedis(REDIS, "--cluster-enabled", "yes", ...address));
   await node.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
   const isUp = async () => String(await node.call("CLUSTER", "INFO")).includes("cluster_state:ok");
   await waitFor(isUp, { what: "the cluster to come up" });

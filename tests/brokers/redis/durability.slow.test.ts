@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { it } from "node:test";
 import { redisBroker, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { hasMicromamba, installCondaPackage } from "../../support/conda.ts";
+import { redisProgram } from "../../support/broker_programs.ts";
+import { hasMicromamba } from "../../support/conda.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send, worker } from "../suite.ts";
 import { fullRedisSuite } from "./full_suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 import { trimSuite } from "./trim_suite.ts";
 
-const REDIS_8 = hasMicromamba() ? join(installCondaPackage("redis-server", "8.8"), "bin/redis-server") : undefined;
+const REDIS_8 = hasMicromamba() ? redisProgram("8.8") : undefined;
 const STREAM = "facts:order.placed";
 const messages = (length: number) => Array.from({ length }, (_, n) => message(n));
 
 it("wait confirms only what a replica acknowledged on the same connection", async () => {
-  await using primary = await startRedis(DEBIAN, "--repl-diskless-sync-delay", "0");
+  await using primary = await startRedis(REDIS, "--repl-diskless-sync-delay", "0");
   const client = primary.connect();
   const broker = redisBroker(client, { wait: { replicas: 1 } });
   await assert.rejects(send(broker, message(0)), /^BrokerUnavailable: .*0 of 1 replicas acknowledged/);
 
-  await using replica = await startRedis(DEBIAN, "--replicaof", "127.0.0.1", `${primary.port}`);
+  await using replica = await startRedis(REDIS, "--replicaof", "127.0.0.1", `${primary.port}`);
   await waitFor(async () => /state=online/.test(await client.info("replication")), { what: "the replica" });
   const sent = messages(100);
   await send(broker, ...sent);
@@ -74,7 +74,7 @@ it("rejects a wait that guarantees nothing", () => {
   assert.throws(() => redisBroker(cluster, { wait: { replicas: 1 } }), /cluster client/);
 });
 
-for (const [name, program] of [["Debian's Redis", DEBIAN], ["Redis 8", REDIS_8]]) {
+for (const [name, program] of [["the chosen Redis", REDIS], ["Redis 8", REDIS_8]]) {
   it(`reports exactly the unread entries that trimming drops on ${name}`, { skip: !program }, async () => {
     await using server = await startRedis(program!);
     const logs = await recordLogs();

@@ -13,7 +13,7 @@ import { keepServerState } from "../server_state.ts";
 import { message, send } from "../suite.ts";
 import { assertWaitsForRepair } from "../waiting.ts";
 import { fullRedisSuite, GROUP, openPrivateRedis, type PrivateRedis, STREAM } from "./full_suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 import { trimSuite } from "./trim_suite.ts";
 
 interface BunRedisClient {
@@ -26,16 +26,16 @@ const { Bun } = globalThis as { Bun?: { RedisClient: new (url: string) => BunRed
 const OPTIONS: RedisOptions = { enableAutoPipelining: true, stringNumbers: true, protocol: 2 };
 
 const CLIENTS: Record<string, () => Promise<PrivateRedis>> = {
-  "Redis": () => startRedis(DEBIAN),
+  "Redis": () => startRedis(REDIS),
   [`Redis with ${JSON.stringify(OPTIONS)}`]: async () => {
-    const server = await startRedis(DEBIAN);
+    const server = await startRedis(REDIS);
     return { ...server, connect: () => server.connect(OPTIONS) };
   },
 };
 
 if (Bun) {
   CLIENTS["Redis with Bun's client"] = async () => {
-    const server = await startRedis(DEBIAN);
+    const server = await startRedis(REDIS);
     function connect(): RedisConnection {
       const client = new Bun!.RedisClient(`redis://127.0.0.1:${server.port}`);
       return { call: (command, ...args) => client.send(command, args), disconnect: () => client.close() };
@@ -50,7 +50,7 @@ for (const [name, start] of Object.entries(CLIENTS)) {
 }
 
 it("a relay waits for a full stream without using attempts, and names the abandoned group", async () => {
-  await using place = await openPrivateRedis(() => startRedis(DEBIAN));
+  await using place = await openPrivateRedis(() => startRedis(REDIS));
   await place.fill(STREAM, 1500);
   await place.client.call("XGROUP", "CREATE", STREAM, GROUP, "$");
   await place.client.call("XGROUP", "CREATE", STREAM, "retired.order.placed", "0");
@@ -63,7 +63,7 @@ it("a relay waits for a full stream without using attempts, and names the abando
 });
 
 it("a relay with a lowered maxLength resumes every topic, although only one has filled Redis", async () => {
-  await using server = await startRedis(DEBIAN);
+  await using server = await startRedis(REDIS);
   await recordLogs();
   const client = server.connect({ keyPrefix: "app:" });
   const history = client.pipeline();
@@ -86,7 +86,7 @@ it("a relay with a lowered maxLength resumes every topic, although only one has 
 });
 
 it("a full Redis does not make a publisher trim a topic that it declares but only another service fires", async () => {
-  await using server = await startRedis(DEBIAN);
+  await using server = await startRedis(REDIS);
   await recordLogs();
   const fill = `for _ = 1, 3000 do redis.call("XADD", KEYS[1], "*", "body", "read") end`;
   await server.client.eval(fill, 1, "facts:order.placed");
@@ -104,7 +104,7 @@ it("a full Redis does not make a publisher trim a topic that it declares but onl
 });
 
 it("a consumer still reports trimmed messages after Redis was out of memory", async () => {
-  await using server = await startRedis(DEBIAN);
+  await using server = await startRedis(REDIS);
   const { client } = server;
   await client.xgroup("CREATE", STREAM, GROUP, "0", "MKSTREAM");
   await send(redisBroker(client), message(1), message(2));
@@ -126,7 +126,7 @@ it("a consumer still reports trimmed messages after Redis was out of memory", as
 for (const command of ["eval", "xinfo", "xtrim"]) {
   it(`a user who may not run ${command} publishes without trimming, after one warning`, async () => {
     using _kept = keepServerState(0);
-    await using place = await openPrivateRedis(() => startRedis(DEBIAN));
+    await using place = await openPrivateRedis(() => startRedis(REDIS));
     await place.fill(STREAM, 1500);
     await place.client.call("XGROUP", "CREATE", STREAM, GROUP, "$");
     await place.client.call("ACL", "SETUSER", "default", `-${command}`);

@@ -8,7 +8,7 @@ import { FOR_THE_WHOLE_TEST, keepServerState } from "../server_state.ts";
 import { message, send } from "../suite.ts";
 import { assertWaitsForRepair } from "../waiting.ts";
 import { STREAM } from "./full_suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 
 // Some waits for a replica take their whole 5 seconds, and a stall must not turn them into a missing reply.
 timeouts.redisReplyMs = HANG_LIMIT_MS;
@@ -21,7 +21,7 @@ const NOT_DURABLE =
 const messages = (length: number) => Array.from({ length }, (_, n) => message(n));
 
 async function startReplica(primary: Server): Promise<Server> {
-  const replica = await startRedis(DEBIAN, ...NO_FILE, "--replicaof", "127.0.0.1", `${primary.port}`);
+  const replica = await startRedis(REDIS, ...NO_FILE, "--replicaof", "127.0.0.1", `${primary.port}`);
   await waitFor(async () => /state=online/.test(await primary.client.info("replication")), { what: "the replica" });
   // It counts as online while it still saves and loads the snapshot. Only a later write shows that it follows.
   await primary.client.set("follows", "yes");
@@ -31,7 +31,7 @@ async function startReplica(primary: Server): Promise<Server> {
 
 describe("a Redis that can lose confirmed messages", () => {
   it("is refused with the remedy until it has an append-only file", async () => {
-    await using server = await startRedis(DEBIAN, ...NO_FILE);
+    await using server = await startRedis(REDIS, ...NO_FILE);
     await assertWaitsForRepair(redisBroker(server.connect()), {
       stored: NOT_DURABLE,
       logged: NOT_DURABLE,
@@ -42,20 +42,20 @@ describe("a Redis that can lose confirmed messages", () => {
   });
 
   it("keeps its earlier and later messages through a kill, after the remedy's steps", async () => {
-    await using server = await startRedis(DEBIAN, ...NO_FILE);
+    await using server = await startRedis(REDIS, ...NO_FILE);
     await send(redisBroker(server.client, { acceptLoss: true }), message(1));
     await server.configure("appendonly", "yes");
     await waitFor(async () => /aof_rewrite_in_progress:0/.test(await server.client.info()), { what: "the file" });
     await send(redisBroker(server.client), message(2));
     server.signal("SIGKILL");
     await server.exited;
-    await using restarted = await startRedis(DEBIAN, "--dir", server.folder, "--appendonly", "yes");
+    await using restarted = await startRedis(REDIS, "--dir", server.folder, "--appendonly", "yes");
     assert.equal(await restarted.client.xlen(STREAM), 2);
   });
 
   it("is refused if it can evict streams, also after the publisher has started", async () => {
     using _kept = keepServerState(0);
-    await using server = await startRedis(DEBIAN, "--maxmemory-policy", "allkeys-lru");
+    await using server = await startRedis(REDIS, "--maxmemory-policy", "allkeys-lru");
     const broker = redisBroker(server.connect());
     // Without a limit, nothing is evicted.
     await send(broker, message(1));
@@ -74,8 +74,8 @@ describe("a Redis that can lose confirmed messages", () => {
 
   it("confirms no write that the client held until the server had changed", async () => {
     using _kept = keepServerState(0);
-    await using before = await startRedis(DEBIAN);
-    await using after = await startRedis(DEBIAN, ...NO_FILE);
+    await using before = await startRedis(REDIS);
+    await using after = await startRedis(REDIS, ...NO_FILE);
     let server = before;
     const failingOver: RedisClient = {
       call(command, ...args) {
@@ -89,7 +89,7 @@ describe("a Redis that can lose confirmed messages", () => {
   it("takes messages with acceptLoss", async () => {
     const logs = await recordLogs();
     await using server = await startRedis(
-      DEBIAN,
+      REDIS,
       ...NO_FILE,
       "--maxmemory",
       "1gb",
@@ -104,7 +104,7 @@ describe("a Redis that can lose confirmed messages", () => {
   it("takes messages after one warning if the user may not read INFO", async () => {
     using _kept = keepServerState(0);
     const logs = await recordLogs();
-    await using server = await startRedis(DEBIAN, ...NO_FILE);
+    await using server = await startRedis(REDIS, ...NO_FILE);
     await server.client.call("ACL", "SETUSER", "default", "-info");
     const broker = redisBroker(server.client);
     for (const each of messages(3)) await send(broker, each);
@@ -115,7 +115,7 @@ describe("a Redis that can lose confirmed messages", () => {
   it("takes messages after one warning if INFO lacks a setting", async () => {
     using _kept = keepServerState(0);
     const logs = await recordLogs();
-    await using server = await startRedis(DEBIAN, ...NO_FILE);
+    await using server = await startRedis(REDIS, ...NO_FILE);
     const hosted: RedisClient = {
       call: (command, ...args) => server.client.call(command, ...command === "INFO" ? ["memory"] : args),
     };
@@ -125,7 +125,7 @@ describe("a Redis that can lose confirmed messages", () => {
 
   it("is not asked about its settings for each message", async () => {
     using _kept = keepServerState(FOR_THE_WHOLE_TEST);
-    await using server = await startRedis(DEBIAN);
+    await using server = await startRedis(REDIS);
     const commands: string[] = [];
     const broker = redisBroker({ call: (...command) => (commands.push(command[0]), server.client.call(...command)) });
     for (const each of messages(200)) await send(broker, each);
@@ -136,7 +136,7 @@ describe("a Redis that can lose confirmed messages", () => {
 describe("a Redis with a replica", () => {
   it("confirms only what the replica has, with one wait for many messages", async () => {
     using _kept = keepServerState(FOR_THE_WHOLE_TEST);
-    await using primary = await startRedis(DEBIAN, ...NO_FILE);
+    await using primary = await startRedis(REDIS, ...NO_FILE);
     await using replica = await startReplica(primary);
     const broker = redisBroker(primary.connect());
     await send(broker, ...messages(100));
@@ -148,7 +148,7 @@ describe("a Redis with a replica", () => {
   });
 
   it("gets no further copy from retries while a required replica is behind", async () => {
-    await using primary = await startRedis(DEBIAN, ...NO_FILE, "--appendonly", "yes");
+    await using primary = await startRedis(REDIS, ...NO_FILE, "--appendonly", "yes");
     await using replica = await startReplica(primary);
     const broker = redisBroker(primary.connect(), { wait: { replicas: 1 } });
     await send(broker, message(1));
@@ -165,7 +165,7 @@ describe("a Redis with a replica", () => {
 
   it("confirms nothing while its replica lags, even with an append-only file, until that one is removed", async () => {
     using _kept = keepServerState(0);
-    await using primary = await startRedis(DEBIAN, ...NO_FILE, "--repl-timeout", "600");
+    await using primary = await startRedis(REDIS, ...NO_FILE, "--repl-timeout", "600");
     await using replica = await startReplica(primary);
     const broker = redisBroker(primary.connect());
     await send(broker, message(1));
@@ -181,7 +181,7 @@ describe("a Redis with a replica", () => {
 
   it("needs an append-only file once the replica is gone", async () => {
     using _kept = keepServerState(0);
-    await using primary = await startRedis(DEBIAN, ...NO_FILE);
+    await using primary = await startRedis(REDIS, ...NO_FILE);
     await using replica = await startReplica(primary);
     const broker = redisBroker(primary.connect());
     await send(broker, message(1));
@@ -194,7 +194,7 @@ describe("a Redis with a replica", () => {
 
   it("takes messages after one warning if the user may not wait, unless wait is set", async () => {
     const logs = await recordLogs();
-    await using primary = await startRedis(DEBIAN, ...NO_FILE);
+    await using primary = await startRedis(REDIS, ...NO_FILE);
     await using _replica = await startReplica(primary);
     await primary.client.call("ACL", "SETUSER", "shop", "on", ">shop", "~*", "+@all", "-wait", "-client");
     const client = primary.connect({ username: "shop", password: "shop" });
@@ -205,7 +205,7 @@ describe("a Redis with a replica", () => {
   });
 
   it("reports a former primary as read-only", async () => {
-    await using primary = await startRedis(DEBIAN, ...NO_FILE);
+    await using primary = await startRedis(REDIS, ...NO_FILE);
     await using replica = await startReplica(primary);
     await assert.rejects(send(redisBroker(replica.connect()), message(1)), /READONLY/);
   });

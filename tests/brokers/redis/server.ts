@@ -5,15 +5,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis, type RedisOptions } from "ioredis";
 import { redisSubscription } from "../../../src/brokers/redis/mod.ts";
-import { installPackage } from "../../support/debian.ts";
+import { redisProgram } from "../../support/broker_programs.ts";
 import { freePort } from "../../support/free_port.ts";
 
-export const DEBIAN = "/usr/bin/redis-server";
+/** The version that the test run has chosen. */
+export const REDIS = redisProgram();
 
 /** Starts a private server, for a test that changes its settings. Disposal also closes its clients. */
 export async function startRedis(program: string, ...args: string[]) {
-  // The run of the mutants starts no broker, so Redis may not be installed yet.
-  installPackage({ name: "Redis", aptPackage: "redis-server", program: DEBIAN });
   const cwd = mkdtempSync(join(tmpdir(), "owed-redis-"));
   const port = await freePort();
   const defaults = ["--bind", "127.0.0.1", "--port", `${port}`, "--appendonly", "yes"];

@@ -46,8 +46,18 @@ export const brokerSetupMutants: readonly Mutant[] = [
     ["setup: the slowest group is found", "sortable(id) < sortable(keep)", "id < keep", "not acknowledged"],
     ["setup: a stream without a group is kept", 'return {"unread"}', 'keep = "9999999999999-0"', "has no group"],
   ]),
+  ...mutantsOf("src/brokers/redis/consumer_group.ts", "tests/brokers/redis/trimmed_pending.test.ts", [
+    ["setup: Redis 6's trimmed entries are acknowledged", "await this.#acknowledgeTrimmed();", ";", "6.2 with RESP2"],
+  ]),
   ...mutantsOf("src/brokers/nats/stream.ts", NATS, [
     ["setup: a NATS stream in memory is refused", 'storage === "memory"', "false", "unless loss is accepted"],
+    [
+      "setup: an asynchronous NATS stream is refused",
+      'persist_mode === "async"',
+      'persist_mode === ""',
+      "asynchronously",
+    ],
+    ["setup: one NATS replica is refused", "config.num_replicas === 1", "false", "until it gets more", NATS_CLUSTER],
     ["setup: NATS's limit on messages", "max_msgs > 0 || ", "", "unless loss is accepted"],
     ["setup: NATS's limit on bytes", " || max_bytes > 0", "", "unless loss is accepted"],
     ["setup: NATS's limit per subject", "max_msgs_per_subject > 0", "false", "unless loss is accepted"],
@@ -58,6 +68,13 @@ export const brokerSetupMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/nats/broker.ts", NATS, [
     ["setup: a NATS stream is read again", "this.#mayReadStream && ", "false && ", "once it is changed"],
     ["setup: NATS's duplicate of nothing is no confirmation", "ack?.seq === 0", "false", "never stored"],
+    [
+      "setup: a NATS 2.10 cluster confirms no rejected message",
+      "ack?.seq === 0",
+      "false",
+      "2.10 cluster",
+      NATS_CLUSTER,
+    ],
   ]),
   ...mutantsOf("src/brokers/rabbitmq/queue_claim.ts", RABBITMQ, [
     ["setup: a RabbitMQ queue serves one exchange", "`${queue} of ${exchange}`", "queue", "binds and takes nothing"],
