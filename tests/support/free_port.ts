@@ -12,9 +12,21 @@ const PORT_COUNT = 6_000;
  *
  * No other call returns it while this process lives, so it stays free until a server starts, and while that is stopped.
  */
-export async function freePort(): Promise<number> {
+export function freePort(): Promise<number> {
+  return freePortAmong(FIRST_PORT, PORT_COUNT);
+}
+
+/**
+ * A free port for a node of Redis Cluster, which also listens 10,000 above it; Redis 6.2 has no setting for that. The
+ * second port lies between the reservations and the system's range.
+ */
+export function freeRedisClusterPort(): Promise<number> {
+  return freePortAmong(22_000, 768);
+}
+
+async function freePortAmong(first: number, count: number): Promise<number> {
   for (let attempt = 0; attempt < 50; attempt++) {
-    const port = FIRST_PORT + randomInt(PORT_COUNT); // tests replace Math.random
+    const port = first + randomInt(count); // tests replace Math.random
     const reservation = await listenOn(port + PORT_COUNT);
     if (reservation === undefined) continue;
     reservation.unref();
@@ -23,7 +35,7 @@ export async function freePort(): Promise<number> {
     await new Promise((resolve) => probe.close(resolve));
     return port;
   }
-  throw new Error(`Cannot find a free port between ${FIRST_PORT} and ${FIRST_PORT + PORT_COUNT} on 127.0.0.1`);
+  throw new Error(`Cannot find a free port between ${first} and ${first + count} on 127.0.0.1`);
 }
 
 /** Returns undefined if the port is taken. */

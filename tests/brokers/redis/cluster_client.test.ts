@@ -23,9 +23,9 @@ async function openCluster(
   Cluster: typeof LatestCluster,
   host: string,
 ): Promise<Cluster> {
-  const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${await freePort()}`];
+  const address = ["--cluster-announce-ip", "127.0.0.1"];
   const { port, client: node } = cleanup.use(await startRedis(REDIS, "--cluster-enabled", "yes", ...address));
-  await node.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
+  await node.call("CLUSTER", "ADDSLOTS", ...Array(16_384).keys());
   const isUp = async () => String(await node.call("CLUSTER", "INFO")).includes("cluster_state:ok");
   await waitFor(isUp, { what: "the cluster to come up" });
   const client = new Cluster([{ host, port }], {

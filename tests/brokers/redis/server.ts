@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Redis, type RedisOptions } from "ioredis";
 import { redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { redisProgram } from "../../support/broker_programs.ts";
-import { freePort } from "../../support/free_port.ts";
+import { freePort, freeRedisClusterPort } from "../../support/free_port.ts";
 
 /** The version that the test run has chosen. */
 export const REDIS = redisProgram();
@@ -14,7 +14,7 @@ export const REDIS = redisProgram();
 /** Starts a private server, for a test that changes its settings. Disposal also closes its clients. */
 export async function startRedis(program: string, ...args: string[]) {
   const cwd = mkdtempSync(join(tmpdir(), "owed-redis-"));
-  const port = await freePort();
+  const port = await (args.includes("--cluster-enabled") ? freeRedisClusterPort() : freePort());
   const defaults = ["--bind", "127.0.0.1", "--port", `${port}`, "--appendonly", "yes"];
   const server = spawn(program, [...defaults, ...args], { cwd, stdio: "ignore" });
   const exited = once(server, "exit");
