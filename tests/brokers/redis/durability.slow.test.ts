@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { redisBroker, redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { redisProgram } from "../../support/broker_programs.ts";
+import { isAtLeast, redisProgram } from "../../support/broker_programs.ts";
 import { hasMicromamba } from "../../support/conda.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { message, send, worker } from "../suite.ts";
@@ -75,7 +75,8 @@ it("rejects a wait that guarantees nothing", () => {
 });
 
 for (const [name, program] of [["the chosen Redis", REDIS], ["Redis 8", REDIS_8]]) {
-  it(`reports exactly the unread entries that trimming drops on ${name}`, { skip: !program }, async () => {
+  const hasCounts = program !== undefined && isAtLeast(program, "7.0");
+  it(`reports exactly the unread entries that trimming drops on ${name}`, { skip: !hasCounts }, async () => {
     await using server = await startRedis(program!);
     const logs = await recordLogs();
     const publishAndTrim = async (count: number) => {

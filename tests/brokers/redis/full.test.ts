@@ -7,6 +7,7 @@ import { redisBroker, type RedisConnection } from "../../../src/brokers/redis/mo
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { TrimMonitor } from "../../../src/brokers/redis/trim_monitor.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { isAtLeast } from "../../support/broker_programs.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { keepServerState } from "../server_state.ts";
@@ -103,7 +104,9 @@ it("a full Redis does not make a publisher trim a topic that it declares but onl
   assert.equal(await server.client.xlen("facts:order.placed"), 3000);
 });
 
-it("a consumer still reports trimmed messages after Redis was out of memory", async () => {
+it("a consumer still reports trimmed messages after Redis was out of memory", {
+  skip: isAtLeast(REDIS, "7.0") ? undefined : "needs Redis 7",
+}, async () => {
   await using server = await startRedis(REDIS);
   const { client } = server;
   await client.xgroup("CREATE", STREAM, GROUP, "0", "MKSTREAM");

@@ -65,9 +65,10 @@ export function fullRedisSuite(name: string, start: () => Promise<PrivateRedis>)
       assert.deepEqual(second.bodies.toSorted(), [2, 3, 4, 5]);
       const [pending] = await client.call("XPENDING", STREAM, GROUP) as unknown[];
       assert.equal(Number(pending), 0);
-      assert.deepEqual(logs.problems(), [
-        `error: trimming ${STREAM} dropped 1 messages that ${GROUP} had not read; replay them`,
-      ]);
+      // Redis 6 keeps no count, so it cannot tell what a group that had read nothing has missed.
+      const hasCount = JSON.stringify(await client.call("XINFO", "STREAM", STREAM)).includes("entries-added");
+      const dropped = `error: trimming ${STREAM} dropped 1 messages that ${GROUP} had not read; replay them`;
+      assert.deepEqual(logs.problems(), hasCount ? [dropped] : []);
     });
 
     it("tells a new group how to make room, whether or not its stream exists", async () => {

@@ -36,3 +36,17 @@ for (const [name, program] of Object.entries(PROGRAMS)) {
     });
   }
 }
+
+it("Redis 6.2, which keeps no count, warns that trimming may have dropped unread messages", {
+  skip: !PROGRAMS["Redis 6.2"] && "needs micromamba",
+}, async () => {
+  await using server = await startRedis(PROGRAMS["Redis 6.2"]!);
+  const logs = await recordLogs();
+  await send(redisBroker(server.client), ...[1, 2, 3].map((n) => message(n)));
+  const [[readId]] = await server.client.xrange(STREAM, "-", "+") as [[string, string[]]];
+  await server.client.xgroup("CREATE", STREAM, GROUP, readId);
+  await server.client.xtrim(STREAM, "MAXLEN", 1);
+  await using one = await worker(server, "search");
+  await waitFor(() => one.taken.length === 1, { what: "the retained message" });
+  assert.match(logs.problems().join("\n"), /^warning: trimming .* may have dropped messages that .* had not read;.*$/);
+});
