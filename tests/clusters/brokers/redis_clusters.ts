@@ -4,8 +4,18 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { installPackage } from "../../support/debian.ts";
+import { SINGLE_MACHINE } from "../network.ts";
 import { ServerProcess } from "../server_process.ts";
-import { type Cluster, clusterFolder, type ClusterKind, freePorts, type Host, waitForCluster } from "./cluster.ts";
+import {
+  addMachines,
+  addressOf,
+  type Cluster,
+  clusterFolder,
+  type ClusterKind,
+  freePorts,
+  type Host,
+  waitForCluster,
+} from "./cluster.ts";
 
 const REDIS = { name: "Redis", aptPackage: "redis-server", program: "/usr/bin/redis-server" };
 /** How long a node must be silent before it is replaced. */
@@ -14,37 +24,45 @@ const DATA_SETTINGS = ['save ""', "appendonly yes", "maxmemory-policy noeviction
 /** A short listen queue lets a test fill it, after which a frozen server accepts no connection, like a lost host. */
 export const LISTEN_QUEUE = 64;
 
+/** Where a server or a Sentinel listens. */
+type Endpoint = Pick<Host, "machine" | "port">;
+
 /** Three hosts, each with a server and a Sentinel. */
 export const redisSentinel: ClusterKind = {
   name: "Redis Sentinel",
-  async start() {
+  async start({ network = SINGLE_MACHINE } = {}) {
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);
     const [dataPorts, sentinelPorts] = [await freePorts(3), await freePorts(3)];
-    const hosts = dataPorts.map((port, index): Host => ({
-      port: sentinelPorts[index]!,
-      servers: [
-        startRedis(folder, port, [...DATA_SETTINGS, index === 0 ? "" : `replicaof 127.0.0.1 ${dataPorts[0]}`]),
-        startRedis(folder, sentinelPorts[index]!, [
-          `sentinel monitor main 127.0.0.1 ${dataPorts[0]} 2`,
-          `sentinel down-after-milliseconds main ${DOWN_AFTER_MS}`,
-          "sentinel failover-timeout main 10000",
-        ], "--sentinel"),
-      ].map((server) => cleanup.use(server)),
-    }));
-    const primaryPort = () =>
+    const servers = (await addMachines(network, 3)).map((machine, index) => ({ machine, port: dataPorts[index]! }));
+    const first = `${servers[0]!.machine.address} ${servers[0]!.port}`;
+    const hosts = servers.map((server, index): Host => {
+      const sentinel = { machine: server.machine, port: sentinelPorts[index]! };
+      return {
+        ...sentinel,
+        servers: [
+          startRedis(folder, server, [...DATA_SETTINGS, index === 0 ? "" : `replicaof ${first}`]),
+          startRedis(folder, sentinel, [
+            `sentinel monitor main ${first} 2`,
+            `sentinel down-after-milliseconds main ${DOWN_AFTER_MS}`,
+            "sentinel failover-timeout main 10000",
+          ], "--sentinel"),
+        ].map((process) => cleanup.use(process)),
+      };
+    });
+    const primary = () =>
       waitForCluster("the Sentinels to agree on the primary and its replicas", async () => {
-        const views = await Promise.all(sentinelPorts.map((port) => cli(port, "INFO", "sentinel")));
+        const views = await Promise.all(hosts.map((host) => cli(host, "INFO", "sentinel")));
         const named = views.map((view) => /status=ok,address=[\d.]+:(\d+),slaves=2,sentinels=3/.exec(view)?.[1]);
-        return new Set(named).size === 1 && Number(named[0]) || undefined;
+        return new Set(named).size === 1 ? servers.find(({ port }) => port === Number(named[0])) : undefined;
       });
-    await primaryPort();
+    await primary();
     const owned = cleanup.move();
     return {
       hosts,
-      untilHealthy: () => untilReplicated(primaryPort, 2),
-      leaderOf: async () => hosts[dataPorts.indexOf(await primaryPort())]!,
-      read: async (topic) => await readStream(await primaryPort(), topic),
+      untilHealthy: () => untilReplicated(primary, 2),
+      leaderOf: async () => hosts[servers.indexOf(await primary())]!,
+      read: async (topic) => await readStream(await primary(), topic),
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },
@@ -54,40 +72,42 @@ export const redisSentinel: ClusterKind = {
 export const redisCluster: ClusterKind = {
   name: "Redis Cluster",
   losesUnreplicated: true,
-  async start(): Promise<Cluster> {
+  async start({ network = SINGLE_MACHINE } = {}): Promise<Cluster> {
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);
     const [ports, busPorts] = [await freePorts(6), await freePorts(6)];
-    const hosts = ports.map((port, index): Host => {
+    const hosts = (await addMachines(network, 6)).map((machine, index): Host => {
+      const node = { machine, port: ports[index]! };
       const settings = [
         "cluster-enabled yes",
         `cluster-port ${busPorts[index]}`,
         `cluster-node-timeout ${DOWN_AFTER_MS}`,
       ];
-      return { port, servers: [cleanup.use(startRedis(folder, port, [...DATA_SETTINGS, ...settings]))] };
+      return { ...node, servers: [cleanup.use(startRedis(folder, node, [...DATA_SETTINGS, ...settings]))] };
     });
-    for (const port of ports) await waitForCluster("a server to start", () => cli(port, "PING"));
-    const addresses = ports.map((port) => `127.0.0.1:${port}`);
-    await cli(ports[0]!, "--cluster", "create", ...addresses, "--cluster-replicas", "1", "--cluster-yes");
+    for (const host of hosts) await waitForCluster("a server to start", () => cli(host, "PING"));
+    const addresses = hosts.map(addressOf);
+    await cli(hosts[0]!, "--cluster", "create", ...addresses, "--cluster-replicas", "1", "--cluster-yes");
 
     /** Each entry has the first slot, the last slot, the primary and its working replicas. */
     type SlotRange = [first: number, last: number, ...nodes: [host: string, port: number][]];
     const slotRanges = () =>
       waitForCluster("the nodes to agree on the primaries and their replicas", async () => {
-        const views = await Promise.all(ports.map(async (port) => {
-          const isUp = (await cli(port, "CLUSTER", "INFO")).includes("cluster_state:ok");
+        const views = await Promise.all(hosts.map(async (host) => {
+          const isUp = (await cli(host, "CLUSTER", "INFO")).includes("cluster_state:ok");
           // A node lists a replica only once it has replicated something.
-          await cli(port, "PUBLISH", "test", "");
-          return isUp ? await cli(port, "--json", "CLUSTER", "SLOTS") : "[]";
+          await cli(host, "PUBLISH", "test", "");
+          return isUp ? await cli(host, "--json", "CLUSTER", "SLOTS") : "[]";
         }));
         const ranges: SlotRange[] = JSON.parse(views[0]!);
         return new Set(views).size === 1 && ranges.length === 3 && ranges.every(({ length }) => length === 4)
           ? ranges
           : undefined;
       });
-    const primaryPort = async (topic: string) => {
-      const slot = Number(await cli(ports[0]!, "CLUSTER", "KEYSLOT", streamOf(topic)));
-      return (await slotRanges()).find(([first, last]) => first <= slot && slot <= last)![2]![1];
+    const primaryOf = ([, , primary]: SlotRange) => hosts[ports.indexOf(primary![1])]!;
+    const leaderOf = async (topic: string) => {
+      const slot = Number(await cli(hosts[0]!, "CLUSTER", "KEYSLOT", streamOf(topic)));
+      return primaryOf((await slotRanges()).find(([first, last]) => first <= slot && slot <= last)!);
     };
     await slotRanges();
     const owned = cleanup.move();
@@ -95,31 +115,39 @@ export const redisCluster: ClusterKind = {
       hosts,
       async untilHealthy(topic) {
         await slotRanges();
-        await untilReplicated(() => primaryPort(topic), 1);
+        await untilReplicated(() => leaderOf(topic), 1);
       },
-      leaderOf: async (topic) => hosts[ports.indexOf(await primaryPort(topic))]!,
-      voters: async () => (await slotRanges()).map(([, , primary]) => hosts[ports.indexOf(primary![1])]!),
-      read: async (topic) => await readStream(await primaryPort(topic), topic),
+      leaderOf,
+      voters: async () => (await slotRanges()).map(primaryOf),
+      read: async (topic) => await readStream(await leaderOf(topic), topic),
       [Symbol.asyncDispose]: () => owned.disposeAsync(),
     };
   },
 };
 
 /** The settings go in a file, to which Sentinel writes what a restart needs. */
-function startRedis(folder: string, port: number, settings: readonly string[], ...flags: string[]): ServerProcess {
+function startRedis(
+  folder: string,
+  { machine, port }: Endpoint,
+  settings: readonly string[],
+  ...flags: string[]
+): ServerProcess {
   installPackage(REDIS);
   const cwd = join(folder, `${port}`);
   mkdirSync(cwd);
   const path = join(cwd, "redis.conf");
-  writeFileSync(path, ["bind 127.0.0.1", `port ${port}`, `tcp-backlog ${LISTEN_QUEUE}`, ...settings, ""].join("\n"));
-  const server = new ServerProcess({ program: REDIS.program, args: [path, ...flags], cwd, logPath: join(cwd, "log") });
+  // Protected mode admits only 127.0.0.1, and each machine has another loopback address.
+  const listening = [`bind ${machine.address}`, `port ${port}`, `tcp-backlog ${LISTEN_QUEUE}`, "protected-mode no"];
+  writeFileSync(path, [...listening, ...settings, ""].join("\n"));
+  const command = { program: REDIS.program, args: [path, ...flags], cwd, logPath: join(cwd, "log") };
+  const server = new ServerProcess(machine.place(command));
   server.start();
   return server;
 }
 
 /** Waits until the replicas have everything that the primary has now. */
-async function untilReplicated(primaryPort: () => Promise<number>, replicas: number): Promise<void> {
-  const replication = async () => await cli(await primaryPort(), "INFO", "replication");
+async function untilReplicated(primary: () => Promise<Endpoint>, replicas: number): Promise<void> {
+  const replication = async () => await cli(await primary(), "INFO", "replication");
   let goal: number | undefined;
   await waitForCluster("the replicas to catch up", async () => {
     const info = await replication();
@@ -129,9 +157,9 @@ async function untilReplicated(primaryPort: () => Promise<number>, replicas: num
   });
 }
 
-async function readStream(port: number, topic: string): Promise<string[]> {
+async function readStream(server: Endpoint, topic: string): Promise<string[]> {
   const entries: [id: string, fields: string[]][] = JSON.parse(
-    await cli(port, "--json", "XRANGE", streamOf(topic), "-", "+"),
+    await cli(server, "--json", "XRANGE", streamOf(topic), "-", "+"),
   );
   return entries.map(([, fields]) => fields[fields.indexOf("body") + 1]!);
 }
@@ -140,7 +168,7 @@ function streamOf(topic: string): string {
   return `facts:${topic}`;
 }
 
-async function cli(port: number, ...args: string[]): Promise<string> {
-  const address = ["-h", "127.0.0.1", "-p", `${port}`];
+async function cli({ machine, port }: Endpoint, ...args: string[]): Promise<string> {
+  const address = ["-h", machine.address, "-p", `${port}`];
   return (await promisify(execFile)("redis-cli", [...address, ...args], { maxBuffer: 2 ** 26 })).stdout;
 }
