@@ -3,7 +3,8 @@ import { execFile } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { installPackage } from "../../support/debian.ts";
+import { redisProgram } from "../../support/broker_programs.ts";
+import { freeRedisClusterPort } from "../../support/free_port.ts";
 import { SINGLE_MACHINE } from "../network.ts";
 import { ServerProcess } from "../server_process.ts";
 import {
@@ -17,7 +18,6 @@ import {
   waitForCluster,
 } from "./cluster.ts";
 
-const REDIS = { name: "Redis", aptPackage: "redis-server", program: "/usr/bin/redis-server" };
 /** How long a node must be silent before it is replaced. */
 const DOWN_AFTER_MS = 5000;
 const DATA_SETTINGS = ['save ""', "appendonly yes", "maxmemory-policy noeviction", "repl-diskless-sync-delay 0"];
@@ -75,14 +75,10 @@ export const redisCluster: ClusterKind = {
   async start({ network = SINGLE_MACHINE } = {}): Promise<Cluster> {
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);
-    const [ports, busPorts] = [await freePorts(6), await freePorts(6)];
+    const ports = await Promise.all(Array.from({ length: 6 }, freeRedisClusterPort));
     const hosts = (await addMachines(network, 6)).map((machine, index): Host => {
       const node = { machine, port: ports[index]! };
-      const settings = [
-        "cluster-enabled yes",
-        `cluster-port ${busPorts[index]}`,
-        `cluster-node-timeout ${DOWN_AFTER_MS}`,
-      ];
+      const settings = ["cluster-enabled yes", `cluster-node-timeout ${DOWN_AFTER_MS}`];
       return { ...node, servers: [cleanup.use(startRedis(folder, node, [...DATA_SETTINGS, ...settings]))] };
     });
     for (const host of hosts) await waitForCluster("a server to start", () => cli(host, "PING"));
@@ -132,14 +128,13 @@ function startRedis(
   settings: readonly string[],
   ...flags: string[]
 ): ServerProcess {
-  installPackage(REDIS);
   const cwd = join(folder, `${port}`);
   mkdirSync(cwd);
   const path = join(cwd, "redis.conf");
   // Protected mode admits only 127.0.0.1, and each machine has another loopback address.
   const listening = [`bind ${machine.address}`, `port ${port}`, `tcp-backlog ${LISTEN_QUEUE}`, "protected-mode no"];
   writeFileSync(path, [...listening, ...settings, ""].join("\n"));
-  const command = { program: REDIS.program, args: [path, ...flags], cwd, logPath: join(cwd, "log") };
+  const command = { program: redisProgram(), args: [path, ...flags], cwd, logPath: join(cwd, "log") };
   const server = new ServerProcess(machine.place(command));
   server.start();
   return server;
@@ -170,5 +165,7 @@ function streamOf(topic: string): string {
 
 async function cli({ machine, port }: Endpoint, ...args: string[]): Promise<string> {
   const address = ["-h", machine.address, "-p", `${port}`];
-  return (await promisify(execFile)("redis-cli", [...address, ...args], { maxBuffer: 2 ** 26 })).stdout;
+  // The system's, because that of Redis 6.2 has no --json.
+  const program = join(redisProgram("system"), "../redis-cli");
+  return (await promisify(execFile)(program, [...address, ...args], { maxBuffer: 2 ** 26 })).stdout;
 }
