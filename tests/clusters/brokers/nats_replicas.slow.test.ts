@@ -52,8 +52,16 @@ it("NATS cluster: a stream with one replica is refused unless loss is accepted, 
   });
 });
 
-it("NATS cluster: no stream is created with fewer replicas while a server is down", async () => {
-  await using cluster = await openCluster();
+it("NATS 2.15 cluster: a new stream gets three replicas though a server has stopped", async () => {
+  await using cluster = await openCluster("2.15");
+  await cluster.hosts[2]!.servers[0]!.stop();
+  const client = jetstream(cluster.connection);
+  await untilSent(natsBroker(client, { headers }), message(1));
+  assert.equal((await cluster.manager.streams.info("facts")).config.num_replicas, 3);
+});
+
+it("NATS 2.9 cluster: no stream is created with fewer replicas while a server is down", async () => {
+  await using cluster = await openCluster("2.9");
   await cluster.hosts[2]!.servers[0]!.stop();
   // A request can go unanswered while the others elect a leader.
   const client = jetstream(cluster.connection);
