@@ -45,7 +45,8 @@ it("Redis Cluster: a publisher reads the settings of the primary that has its st
   for (const topic of topics) ports.push((await cluster.leaderOf(topic)).port);
   assert.equal(new Set(ports).size, 3);
   const evicting = closing(new Redis(ports[0]!, "127.0.0.1"));
-  await evicting.call("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", "allkeys-lru");
+  await evicting.call("CONFIG", "SET", "maxmemory", "1gb");
+  await evicting.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
 
   const nodes = cluster.hosts.map(({ port }) => ({ host: "127.0.0.1", port }));
   const plain = closing(new Cluster(nodes));
