@@ -47,7 +47,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
     ["setup: a stream without a group is kept", 'return {"unread"}', 'keep = "9999999999999-0"', "has no group"],
   ]),
   ...mutantsOf("src/brokers/redis/consumer_group.ts", "tests/brokers/redis/trimmed_pending.test.ts", [
-    ["setup: Redis 6's trimmed entries are acknowledged", "await this.#acknowledgeTrimmed();", ";", "6.2 with RESP2"],
+    ["setup: Redis 6's trimmed entries are acknowledged", "await this.#acknowledgeTrimmed();", ";", "were trimmed"],
   ]),
   ...mutantsOf("src/brokers/nats/stream.ts", NATS, [
     ["setup: a NATS stream in memory is refused", 'storage === "memory"', "false", "unless loss is accepted"],
@@ -55,7 +55,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
       "setup: an asynchronous NATS stream is refused",
       'persist_mode === "async"',
       'persist_mode === ""',
-      "asynchronously",
+      "about a stream",
     ],
     ["setup: one NATS replica is refused", "config.num_replicas === 1", "false", "until it gets more", NATS_CLUSTER],
     ["setup: NATS's limit on messages", "max_msgs > 0 || ", "", "unless loss is accepted"],
@@ -72,7 +72,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
       "setup: a NATS 2.10 cluster confirms no rejected message",
       "ack?.seq === 0",
       "false",
-      "2.10 cluster",
+      "only once it is stored",
       NATS_CLUSTER,
     ],
   ]),
