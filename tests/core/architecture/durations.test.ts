@@ -5,6 +5,7 @@ import { sourceFiles } from "../../support/source_files.ts";
 /** Files that read a stopwatch, each with the reason why a slow machine cannot make them fail. */
 const STOPWATCHES: Readonly<Record<string, string>> = {
   "tests/core/delivery/": "its time is virtual",
+  "tests/core/publishing/stall_watch.test.ts": "its clock is stopped",
   "tests/core/storage/connection/session_watch.test.ts": "its time is virtual",
   "tests/processes/e2e/restarting.slow.test.ts": "a slower run may log more lines",
   "tests/proof/prove": "it prints how long a proof took",
