@@ -1,3 +1,4 @@
+import { TopicUnavailable } from "../../errors.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { requireFlag } from "../../util/validation.ts";
@@ -56,6 +57,16 @@ export class LossGuard {
     const refusal = describeRisk(risk);
     log.error("not publishing to {broker}: {refusal}", { broker: this.#broker, refusal });
     throw needsRepair(this.#broker, "lossySetup", refusal);
+  }
+
+  /**
+   * Refuses a risk of one topic, which leaves the others working. The publisher logs the error's text.
+   *
+   * @throws {TopicUnavailable} if there is a risk, unless loss is accepted
+   */
+  refuseTopic(topic: string, risk: LossRisk | undefined): void {
+    if (risk === undefined || this.acceptsLoss) return;
+    throw new TopicUnavailable(this.#broker, topic, describeRisk(risk));
   }
 
   /**
