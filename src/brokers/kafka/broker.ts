@@ -10,6 +10,7 @@ import { PermanentFailure } from "../../retry/control_errors.ts";
 import { causeOf, rejectionOf } from "./errors.ts";
 import { isConfluent } from "./confluent.ts";
 import { ConfluentConnection } from "./confluent_connection.ts";
+import { type KafkaAdmin, KafkaJsAdmin } from "./kafkajs_admin.ts";
 import { KafkaJsConnection } from "./kafkajs_connection.ts";
 import {
   isPlatformaticProducer,
@@ -25,10 +26,12 @@ import {
   type KafkaRecord,
   type ProducerConnection,
 } from "./producer.ts";
+import { ReplicationGuard } from "./replication_guard.ts";
+import { TopicStalls } from "./topic_stalls.ts";
 
-/** A Kafka broker that owns its producer. */
+/** A Kafka broker that owns the clients that it has created. */
 export interface KafkaBroker extends Broker, AsyncDisposable {
-  /** Disconnects the producer. Later sends fail with `BrokerUnavailable`. */
+  /** Disconnects those clients. Later sends fail with `BrokerUnavailable`. */
   close(): Promise<void>;
 }
 
@@ -43,6 +46,12 @@ export interface KafkaBrokerOptions extends LossOptions {
    * batch. A batch rejected as too large is split and resent. Default 900,000.
    */
   readonly maxBatchBytes?: number;
+  /**
+   * Creates an unconnected admin of `kafkajs`, whose producer cannot see how a topic is replicated. The broker checks
+   * topics with it, creates the missing ones on a cluster, and disconnects it. Default: the producer's own connections
+   * are used, or with `kafkajs` a warning says that topics are not checked.
+   */
+  readonly admin?: () => KafkaAdmin;
 }
 
 type ProducerSource = KafkaProducer | KafkaProducerFactory | PlatformaticProducer | (() => PlatformaticProducer);
@@ -50,15 +59,18 @@ type ProducerSource = KafkaProducer | KafkaProducerFactory | PlatformaticProduce
 /** The estimated size of a record's headers and framing. */
 const OVERHEAD_BYTES = 600;
 
+const WITHOUT_ADMIN = "this producer cannot ask; with kafkajs, pass { admin: () => kafka.admin() } to kafkaBroker";
+
 /**
  * Publishes to Kafka. The message key is the partition key, which keeps an aggregate's events in order. A message is
- * confirmed when all in-sync replicas have it (`acks: -1`), so set the topics' `min.insync.replicas` to the durability
- * that you need. Messages sent while a batch is in flight form the next batch. An oversized or invalid message is dead,
- * without affecting the rest of its batch. Binary-mode CloudEvents use the Kafka binding: `ce_` headers with plain text
- * values.
+ * confirmed when all in-sync replicas have it (`acks: -1`). On a cluster, a topic with one replica or with
+ * `min.insync.replicas=1` is refused with `TopicUnavailable`, and one that the producer would create on demand gets
+ * three replicas, of which a write needs two. Messages sent while a batch is in flight form the next batch. An
+ * oversized or invalid message is dead, without affecting the rest of its batch. Binary-mode CloudEvents use the Kafka
+ * binding: `ce_` headers with plain text values.
  *
  * @param producer a function that creates a producer of `@platformatic/kafka` without serializers. The broker closes
- * it, and replaces it if it gets no reply. Or such a producer itself, which the caller must close
+ * it, and replaces it if a topic makes no progress. Or such a producer itself, which the caller must close
  * @throws {TypeError | RangeError} for an invalid option, or a producer with serializers
  *
  * @example
@@ -82,8 +94,8 @@ export function kafkaBroker(
 /**
  * Publishes in the same way with `kafkajs` or `@confluentinc/kafka-javascript`, on producers that the broker creates
  * and closes. Prefer this form to the next, because a producer can become unusable: Confluent's after a failed
- * `connect()`, and that of `kafkajs` when one of its topics is deleted or forbidden, or its first host is frozen. For
- * that last case, list another host first each time, as the guide to brokers does.
+ * `connect()`, and that of `kafkajs` when one of its topics is deleted or forbidden, or its first host is frozen or
+ * cut off. For that last case, list another host first each time, as the guide to brokers does.
  *
  * @throws {TypeError | RangeError} for an invalid option, if `create` returns no producer, or for an idempotent one of
  * `kafkajs`, which can lose messages
@@ -94,7 +106,7 @@ export function kafkaBroker(
  * import { kafkaBroker } from "@owed/outbox/kafka";
  *
  * const kafka = new Kafka({ brokers: ["localhost:9092"] });
- * const broker = kafkaBroker(() => kafka.producer());
+ * const broker = kafkaBroker(() => kafka.producer(), { admin: () => kafka.admin() });
  * // After the relay has stopped:
  * await broker.close();
  * ```
@@ -103,7 +115,7 @@ export function kafkaBroker(create: KafkaProducerFactory, options?: KafkaBrokerO
 /**
  * Publishes with one producer of `kafkajs` or `@confluentinc/kafka-javascript`, which the broker cannot replace.
  *
- * @param producer connected on first send; the caller must disconnect it
+ * @param producer connected on first send; the caller must disconnect it, and close a broker that has an `admin`
  * @throws {TypeError | RangeError} for an invalid option, or an idempotent producer of `kafkajs`
  *
  * @example
@@ -117,7 +129,7 @@ export function kafkaBroker(create: KafkaProducerFactory, options?: KafkaBrokerO
  * await producer.disconnect();
  * ```
  */
-export function kafkaBroker(producer: KafkaProducer, options?: KafkaBrokerOptions): Broker;
+export function kafkaBroker(producer: KafkaProducer, options?: KafkaBrokerOptions): KafkaBroker;
 export function kafkaBroker(producer: ProducerSource, options: KafkaBrokerOptions = {}): KafkaBroker {
   if (!isProducer(producer) && !isPlatformaticProducer(producer) && typeof producer !== "function") {
     throw new TypeError(
@@ -125,13 +137,13 @@ export function kafkaBroker(producer: ProducerSource, options: KafkaBrokerOption
         "@platformatic/kafka, or a function that creates one",
     );
   }
-  rejectUnknownOptions(options, ["prefix", "name", "maxBatchBytes", "acceptLoss"], "publish to Kafka");
+  rejectUnknownOptions(options, ["prefix", "name", "maxBatchBytes", "admin", "acceptLoss"], "publish to Kafka");
   const { prefix = "", name = "kafka", maxBatchBytes = 900_000 } = options;
   if (prefix !== "") requireName(prefix, "publish to Kafka", "the prefix");
   requireName(name, "publish to Kafka", "the broker's name");
   requireInteger(maxBatchBytes, 1000, 2 ** 31 - 1, "maxBatchBytes of a Kafka broker");
   const guard = new LossGuard(name, options, "publish to Kafka");
-  const sender = new Sender(connectionFor(producer, name, guard), name, prefix);
+  const sender = new Sender(producer, { name, prefix, admin: options.admin }, guard);
   const topics = new Map<string, SendBatcher<OutgoingMessage>>();
   return {
     name,
@@ -151,27 +163,47 @@ export function kafkaBroker(producer: ProducerSource, options: KafkaBrokerOption
   };
 }
 
+function isFactory(source: ProducerSource): source is KafkaProducerFactory | (() => PlatformaticProducer) {
+  return typeof source === "function" && !isProducer(source);
+}
+
 function connectionFor(source: ProducerSource, name: string, guard: LossGuard): ProducerConnection {
-  const isFactory = typeof source === "function" && !isProducer(source);
   // Reports a faulty factory at startup. No client opens anything before it is used.
-  const first = isFactory ? source() : source;
+  const first = isFactory(source) ? source() : source;
   if (isPlatformaticProducer(first)) {
-    return new PlatformaticConnection(first, isFactory ? source as () => PlatformaticProducer : undefined);
+    return new PlatformaticConnection(first, isFactory(source) ? source as () => PlatformaticProducer : undefined);
   }
   const producer = checkedProducer(first);
-  const factory = isFactory ? source as KafkaProducerFactory : undefined;
+  const factory = isFactory(source) ? source as KafkaProducerFactory : undefined;
   if (isConfluent(producer)) return new ConfluentConnection(producer, factory, guard);
   return new KafkaJsConnection(producer, factory, name, guard);
 }
 
+interface SenderOptions {
+  readonly name: string;
+  readonly prefix: string;
+  readonly admin: (() => KafkaAdmin) | undefined;
+}
+
 class Sender {
   readonly #connection: ProducerConnection;
+  readonly #guard: LossGuard;
+  readonly #ownAdmin: KafkaJsAdmin | undefined;
+  /** Undefined if loss is accepted, or no client can ask about topics. */
+  readonly #replication: ReplicationGuard | undefined;
+  /** Undefined if the producer cannot be replaced. */
+  readonly #stalls: TopicStalls | undefined;
   readonly #name: string;
   readonly #prefix: string;
   #isClosed = false;
 
-  constructor(connection: ProducerConnection, name: string, prefix: string) {
-    this.#connection = connection;
+  constructor(source: ProducerSource, { name, prefix, admin }: SenderOptions, guard: LossGuard) {
+    this.#connection = connectionFor(source, name, guard);
+    this.#guard = guard;
+    if (admin !== undefined) this.#ownAdmin = new KafkaJsAdmin(admin);
+    const topics = this.#ownAdmin ?? this.#connection.admin;
+    if (topics && !guard.acceptsLoss) this.#replication = new ReplicationGuard(topics, guard);
+    if (isFactory(source)) this.#stalls = new TopicStalls(name);
     this.#name = name;
     this.#prefix = prefix;
   }
@@ -182,9 +214,9 @@ class Sender {
     return errors.map((error, i) => error === undefined ? undefined : this.#failureOf(messages[i]!, error));
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    return this.#connection.close();
+    await Promise.all([this.#connection.close(), this.#ownAdmin?.close()]);
   }
 
   /** Kafka rejects a whole batch for one bad record, so this resends rejected records in halves to isolate it. */
@@ -204,12 +236,30 @@ class Sender {
   }
 
   async #sendRecords(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    const since = performance.now();
+    const errors = await this.#sendIfSafe(topic, records).catch((error) => records.map(() => failureFrom(error)));
     try {
-      if (this.#isClosed) throw new Error("the broker is closed");
-      return await this.#connection.send(topic, records);
-    } catch (error) {
-      return records.map(() => failureFrom(error));
+      if (!this.#isClosed && this.#stalls?.record(topic, errors, since)) this.#connection.replaceProducer();
+      return errors;
+    } catch (factoryError) {
+      return errors.map((error) => error && failureFrom(factoryError));
     }
+  }
+
+  async #sendIfSafe(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+    this.#requireOpen();
+    if (!this.#replication) {
+      if (!this.#guard.acceptsLoss) this.#guard.skip("check how topics are replicated", WITHOUT_ADMIN);
+      return await this.#connection.send(topic, records);
+    }
+    return await this.#replication.around(topic, () => {
+      this.#requireOpen();
+      return this.#connection.send(topic, records);
+    });
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new Error("the broker is closed");
   }
 
   #failureOf(message: OutgoingMessage, error: unknown): Error {

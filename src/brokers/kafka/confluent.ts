@@ -9,7 +9,12 @@ import type { LossRisk } from "../shared/loss_guard.ts";
 /** The members that identify a Confluent producer or consumer and expose its settings. */
 interface ConfluentClient {
   dependentAdmin?: unknown;
-  _getInternalClient?(): { readonly globalConfig?: Readonly<Record<string, unknown>> } | null;
+  _getInternalClient?(): InternalClient | null;
+}
+
+interface InternalClient {
+  readonly globalConfig?: Readonly<Record<string, unknown>>;
+  getMetadata(options: object, callback: (error: unknown, metadata: { brokers: readonly unknown[] }) => void): void;
 }
 
 /** Whether a producer or consumer comes from `@confluentinc/kafka-javascript`. */
@@ -25,6 +30,21 @@ export function acksRiskOf(producer: object): LossRisk | undefined {
     return { reason: `the producer has ${name}: ${acks}`, remedy: "create it with acks: -1" };
   }
   return undefined;
+}
+
+/** Whether a connected producer makes Kafka create a missing topic. */
+export function allowsTopicCreation(producer: object): boolean {
+  return String(settingsOf(producer)?.["allow.auto.create.topics"]) !== "false";
+}
+
+/** Counts the nodes that are up, which the client's admin does not tell. */
+export function countBrokers(producer: object, timeoutMs: number): Promise<number> {
+  const internal = (producer as ConfluentClient)._getInternalClient?.();
+  if (!internal) return Promise.reject(new Error("the producer has not connected yet"));
+  return new Promise((resolve, reject) => {
+    const options = { allTopics: false, timeout: timeoutMs };
+    internal.getMetadata(options, (error, metadata) => error ? reject(error) : resolve(metadata.brokers.length));
+  });
 }
 
 /** Throws if a connected consumer would skip the messages published before its first commit. */

@@ -4,7 +4,13 @@ import { describeClientError } from "../shared/errors.ts";
 
 /** A produce error that does not affect the whole connection. */
 export type Rejection =
-  & { readonly type: string; readonly code: number; readonly reason: string }
+  & {
+    readonly type: string;
+    readonly code: number;
+    readonly reason: string;
+    /** Whether a node that is cut off from its cluster can be the cause. */
+    readonly dependsOnNode?: boolean;
+  }
   & (
     | { readonly scope: "message"; readonly outcome: "tooLarge" | "dead" | "failed" }
     | { readonly scope: "topic"; readonly outcome: "failed" | "deferred" }
@@ -21,6 +27,11 @@ const INVALID_TOPIC_EXCEPTION = 17;
 const INCONSISTENT_GROUP_PROTOCOL = 23;
 export const TOPIC_AUTHORIZATION_FAILED = 29;
 const GROUP_AUTHORIZATION_FAILED = 30;
+const CLUSTER_AUTHORIZATION_FAILED = 31;
+export const TOPIC_ALREADY_EXISTS = 36;
+export const INVALID_REPLICATION_FACTOR = 38;
+const INVALID_CONFIG = 40;
+const POLICY_VIOLATION = 44;
 
 // Names are those of kafkajs; Confluent's client has the same codes. Negative codes are local to librdkafka.
 const REJECTIONS: readonly Rejection[] = [
@@ -32,7 +43,7 @@ const REJECTIONS: readonly Rejection[] = [
     CORRUPT_MESSAGE: 2,
   }),
   ...message("failed", "another record in its batch is invalid", { INVALID_DIFFERENT_RECORD: -138 }),
-  ...message("failed", "it violates a policy of the cluster", { POLICY_VIOLATION: 44 }),
+  ...message("failed", "it violates a policy of the cluster", { POLICY_VIOLATION }),
   ...topic("failed", "it is not there; create it", { UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC: -188 }),
   ...topic("failed", "Kafka takes no such name: letters, digits, dots, underscores and hyphens, 249 at most", {
     INVALID_TOPIC_EXCEPTION,
@@ -44,12 +55,12 @@ const REJECTIONS: readonly Rejection[] = [
   ...topic("deferred", "it does not support the producer's compression codec", { UNSUPPORTED_COMPRESSION_TYPE: 76 }),
   // The client stamps records when it sends them, so no single message is at fault.
   ...topic("deferred", "the timestamp is out of range; check this machine's clock", { INVALID_TIMESTAMP: 32 }),
-  ...topic("deferred", "too few replicas are in sync", {
+  ...node("too few replicas are in sync", {
     REQUEST_TIMED_OUT: 7,
     NOT_ENOUGH_REPLICAS: 19,
     NOT_ENOUGH_REPLICAS_AFTER_APPEND: 20,
   }),
-  ...topic("deferred", "a partition is offline or is changing its leader", {
+  ...node("a partition is offline or is changing its leader", {
     LEADER_NOT_AVAILABLE,
     NOT_LEADER_FOR_PARTITION: 6,
     REPLICA_NOT_AVAILABLE: 9,
@@ -67,6 +78,10 @@ function message(outcome: "tooLarge" | "dead" | "failed", reason: string, codes:
 
 function topic(outcome: "failed" | "deferred", reason: string, codes: Record<string, number>): Rejection[] {
   return Object.entries(codes).map(([type, code]) => ({ scope: "topic", outcome, reason, type, code }));
+}
+
+function node(reason: string, codes: Record<string, number>): Rejection[] {
+  return topic("deferred", reason, codes).map((rejection) => ({ ...rejection, dependsOnNode: true }));
 }
 
 /** Classifies a produce error. Returns undefined for connection errors and unknown ones. */
@@ -98,6 +113,12 @@ export function mayBeNewTopic(error: unknown): boolean {
   return hasCode(error, UNKNOWN_TOPIC_OR_PARTITION) || hasCode(error, LEADER_NOT_AVAILABLE);
 }
 
+/** Whether the cluster's permissions or policy do not let this user create a topic. */
+export function isCreationRefused(error: unknown): boolean {
+  return [TOPIC_AUTHORIZATION_FAILED, CLUSTER_AUTHORIZATION_FAILED, INVALID_CONFIG, POLICY_VIOLATION]
+    .some((code) => hasCode(error, code));
+}
+
 // Kafka's error codes, librdkafka's negative ones, and the error classes of kafkajs.
 const CAUSES: CauseTable = [
   // kafkajs gives every error during a login the class of a wrong password, and keeps only its text.
@@ -122,7 +143,7 @@ export function causeOf(error: unknown): FailureCause {
 }
 
 /** Whether the error or one of its causes has the code. */
-export function hasCode(error: unknown, code: number): boolean {
+export function hasCode(error: unknown, code: number | string): boolean {
   return causesOf(error).some((cause) => cause.code === code);
 }
 

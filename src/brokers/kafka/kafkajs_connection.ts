@@ -17,6 +17,7 @@ interface Session {
   readonly producer: KafkaProducer;
   connecting?: Promise<void> | undefined;
   activeSends: number;
+  isUsed?: boolean;
 }
 
 /**
@@ -72,6 +73,11 @@ export class KafkaJsConnection implements ProducerConnection {
       "() => kafka.producer() to kafkaBroker";
   }
 
+  /** The send that found the stall may have replaced the producer already. */
+  replaceProducer(): void {
+    if (this.#shared.isUsed) this.#replaceShared();
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.all([...this.#owned].map(async ({ producer, connecting }) => {
@@ -88,6 +94,7 @@ export class KafkaJsConnection implements ProducerConnection {
 
   async #sendWith(session: Session, topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
     session.activeSends++;
+    session.isUsed = true;
     try {
       await (session.connecting ??= session.producer.connect());
       const errors = await this.#sender.send(session.producer, topic, records);

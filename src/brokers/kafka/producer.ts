@@ -1,6 +1,7 @@
 import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
 import { isError } from "../../util/realm.ts";
 import { causeOf } from "./errors.ts";
+import type { TopicAdmin } from "./topic_admin.ts";
 
 /** The required part of a producer of `kafkajs` or `@confluentinc/kafka-javascript`. */
 export interface KafkaProducer {
@@ -23,10 +24,14 @@ export interface KafkaRecord {
 
 /** Keeps a client's producer connected, and sends records with it. */
 export interface ProducerConnection {
+  /** Undefined if the producer cannot ask about topics. */
+  readonly admin?: TopicAdmin | undefined;
   /** Returns one result per record: the client's error, or undefined for success. Throws if all of them failed. */
   send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]>;
   /** What to add to the report of a rejection, if the client may be its cause. */
   adviceFor?(error: unknown): string | undefined;
+  /** Sends with a new producer from now on, which may ask another node. Call it only if there is a factory. */
+  replaceProducer(): void;
   /** Disconnects the producers that the factory created. */
   close(): Promise<void>;
 }
@@ -53,7 +58,7 @@ export async function disconnect(producer: KafkaProducer): Promise<void> {
   await (producer as ReturnType<KafkaProducerFactory>).disconnect();
 }
 
-/** Marks the error of `connect()`, for which no message is to blame. */
+/** Marks the error of `connect()` or of a question about a topic, for which no message is to blame. */
 export function notConnected(error: unknown): unknown {
   return isError(error) ? withFailureCause(error, beforeSending(causeOf(error))) : error;
 }

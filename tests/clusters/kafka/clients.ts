@@ -17,6 +17,7 @@ export interface ClientOptions {
   readonly connection?: Settings;
   readonly producer?: Settings;
   readonly consumer?: Settings;
+  readonly acceptLoss?: boolean;
 }
 
 export interface KafkaClient {
@@ -34,9 +35,9 @@ const CONNECT_MS = 10_000;
 export const platformatic: KafkaClient = {
   id: "platformatic",
   name: "@platformatic/kafka",
-  broker(bootstrapBrokers, { prefix = "", connection, producer } = {}) {
+  broker(bootstrapBrokers, { prefix = "", connection, producer, acceptLoss = false } = {}) {
     const options = { clientId: "test", bootstrapBrokers, autocreateTopics: true, ...connection, ...producer };
-    return kafkaBroker(() => new Producer(options), { prefix });
+    return kafkaBroker(() => new Producer(options), { prefix, acceptLoss });
   },
   subscription(bootstrapBrokers, { prefix = "", connection, consumer } = {}) {
     const options = { clientId: "test", bootstrapBrokers, autocreateTopics: true, heartbeatInterval: HEARTBEAT_MS };
@@ -48,10 +49,12 @@ export const platformatic: KafkaClient = {
 export const kafkajs: KafkaClient = {
   id: "kafkajs",
   name: "kafkajs",
-  broker(brokers, { prefix = "", connection, producer } = {}) {
+  broker(brokers, { prefix = "", connection, producer, acceptLoss = false } = {}) {
     const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: CONNECT_MS, ...connection });
     return kafkaBroker(() => kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner, ...producer }), {
       prefix,
+      acceptLoss,
+      admin: () => kafka.admin(),
     });
   },
   subscription(brokers, { prefix = "", connection, consumer } = {}) {
@@ -65,8 +68,8 @@ export const kafkajs: KafkaClient = {
 export const confluent: KafkaClient = {
   id: "confluent",
   name: "Confluent's client",
-  broker(brokers, { prefix = "", connection, producer } = {}) {
-    return kafkaBroker(() => confluentKafka(brokers).producer({ ...connection, ...producer }), { prefix });
+  broker(brokers, { prefix = "", connection, producer, acceptLoss = false } = {}) {
+    return kafkaBroker(() => confluentKafka(brokers).producer({ ...connection, ...producer }), { prefix, acceptLoss });
   },
   subscription(brokers, { prefix = "", connection, consumer } = {}) {
     const open = (group: string) =>

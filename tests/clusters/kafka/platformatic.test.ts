@@ -7,11 +7,13 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { kafkaBrokerSuite } from "./broker_suite.ts";
 import { platformatic } from "./clients.ts";
 import { sharedKraft } from "./kraft.ts";
+import { lossyTopicsSuite } from "./lossy_topics_suite.ts";
 import { expectReceived, placeWithTopic, publishNumbers, range } from "./workload.ts";
 
 const cluster = sharedKraft();
 
 kafkaBrokerSuite(platformatic, cluster);
+lossyTopicsSuite(platformatic, cluster);
 
 describe("the settings of @platformatic/kafka", () => {
   it("cannot commit a message before it is recorded", async () => {

@@ -1,13 +1,13 @@
 import { Buffer } from "node:buffer";
 import { checkMembers } from "../../../util/lost_guards.ts";
-import { causeOf } from "../errors.ts";
+import { ClientsInUse } from "../clients_in_use.ts";
 import type { KafkaRecord, ProducerConnection } from "../producer.ts";
+import { memberOf, OPTIONS, PlatformaticAdmin } from "./admin.ts";
 import { rootError } from "./errors.ts";
 import { requireReply } from "./silence.ts";
 
 /** The client takes the same hash of a key as Java's, but keeps its sign bit, and so may choose another partition. */
 const WITHOUT_SIGN_BIT = 0x7fffffff;
-const OPTIONS_SYMBOL = "plt.kafka.base.options";
 
 /** The required part of a `Producer` of `@platformatic/kafka`. Create it without serializers. */
 export interface PlatformaticProducer {
@@ -27,56 +27,60 @@ export function isPlatformaticProducer(value: unknown): value is PlatformaticPro
 
 /** Sends with a producer of `@platformatic/kafka`, which connects and reconnects by itself. */
 export class PlatformaticConnection implements ProducerConnection {
+  readonly admin: PlatformaticAdmin | undefined;
   readonly #factory: (() => PlatformaticProducer) | undefined;
+  /** Closing a producer also ends the retries of a send that got no reply. */
+  readonly #inUse = new ClientsInUse<PlatformaticProducer>((producer) => producer.close());
   #producer: PlatformaticProducer;
-  #isClosed = false;
 
   /** @param factory what created the producer, unless the application owns it */
   constructor(producer: PlatformaticProducer, factory: (() => PlatformaticProducer) | undefined) {
     refuseSerializers(producer);
     this.#producer = producer;
     this.#factory = factory;
+    this.admin = PlatformaticAdmin.of(producer, (request) => this.#withProducer(request));
   }
 
   async send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
-    const producer = this.#producer;
-    try {
-      const messages = records.map((record) => this.#messageOf(topic, record));
+    await this.#withProducer((producer) => {
+      const messages = records.map((record) => messageOf(producer, topic, record));
       // By default only the leader acknowledges. Idempotence adds nothing, because consumers skip duplicates.
-      const sending = producer.send({ messages, acks: -1, idempotent: false });
-      await (this.#factory ? requireReply(sending) : sending);
-      return records.map(() => undefined);
-    } catch (thrown) {
-      const error = rootError(thrown);
-      if (causeOf(error) === "noReply") this.#replace(producer);
-      throw error;
-    }
+      return producer.send({ messages, acks: -1, idempotent: false });
+    });
+    return records.map(() => undefined);
+  }
+
+  replaceProducer(): void {
+    const previous = this.#producer;
+    this.#producer = this.#factory!();
+    // A factory may return the same producer each time.
+    if (this.#producer !== previous) this.#inUse.retire(previous);
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
-    if (this.#factory) await this.#producer.close();
+    if (this.#factory) await Promise.all([this.#producer.close(), this.#inUse.closeRetired()]);
   }
 
-  /** Closing the silent producer also ends its retries. */
-  #replace(silent: PlatformaticProducer): void {
-    if (!this.#factory || this.#isClosed || silent !== this.#producer) return;
-    this.#producer = this.#factory();
-    // A factory may return the same producer each time.
-    if (this.#producer !== silent) silent.close().catch(() => {});
+  async #withProducer<T>(request: (producer: PlatformaticProducer) => Promise<T>): Promise<T> {
+    const producer = this.#producer;
+    try {
+      return await this.#inUse.use(producer, () => this.#factory ? requireReply(request(producer)) : request(producer));
+    } catch (error) {
+      throw rootError(error);
+    }
   }
+}
 
-  #messageOf(topic: string, { key, value, headers }: KafkaRecord): object {
-    const message = {
-      topic,
-      key: key === null ? undefined : Buffer.from(key),
-      value,
-      headers: new Map(Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)])),
-    };
-    // The client reduces this number to the topic's partitions. The mask leaves a custom partitioner's choice alone.
-    const [unreduced] = this.#producer.getSendTopicPartitions({ messages: [message] }).get(topic)!;
-    return { ...message, partition: unreduced! & WITHOUT_SIGN_BIT };
-  }
+function messageOf(producer: PlatformaticProducer, topic: string, { key, value, headers }: KafkaRecord): object {
+  const message = {
+    topic,
+    key: key === null ? undefined : Buffer.from(key),
+    value,
+    headers: new Map(Object.entries(headers).map(([name, text]) => [Buffer.from(name), Buffer.from(text)])),
+  };
+  // The client reduces this number to the topic's partitions. The mask leaves a custom partitioner's choice alone.
+  const [unreduced] = producer.getSendTopicPartitions({ messages: [message] }).get(topic)!;
+  return { ...message, partition: unreduced! & WITHOUT_SIGN_BIT };
 }
 
 /** The client's `stringSerializers` turn bytes into nothing. */
@@ -101,13 +105,13 @@ function serializesKeys(producer: PlatformaticProducer): boolean {
 
 /** Serializers for values and headers show only in the client's private options. */
 function hasSerializerOptions(producer: PlatformaticProducer): boolean {
-  const symbol = Object.getOwnPropertySymbols(producer).find(({ description }) => description === OPTIONS_SYMBOL);
+  const options = memberOf(producer, OPTIONS) as { serializers?: object; registry?: unknown } | undefined;
   // A wrapper with only the methods that owed calls has no options.
   if ("initIdempotentProducer" in producer) {
     checkMembers("@platformatic/kafka", "a serializer that damages every message is not refused", {
-      [`Symbol(${OPTIONS_SYMBOL})`]: symbol !== undefined,
+      [`Symbol(${OPTIONS})`]: options !== undefined,
     });
   }
-  const { serializers, registry } = symbol ? Reflect.get(producer, symbol) : {};
+  const { serializers, registry } = options ?? {};
   return registry !== undefined || Object.values(serializers ?? {}).some((one) => one !== undefined);
 }
