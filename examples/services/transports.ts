@@ -116,8 +116,10 @@ export const transports: Readonly<Record<string, TransportKind>> = {
         subscription: kafkaSubscription((groupId) => new Consumer({ ...kafka, ...timings, groupId }), { prefix }),
         create: async (names) => {
           topics = names.map((name) => prefix + name);
-          // -1 selects the cluster's default replication factor.
-          await admin.createTopics({ topics, partitions: 3, replicas: -1 });
+          // With Kafka's defaults, a topic loses messages with one node, and owed refuses it on a cluster.
+          const replicas = Math.min((await admin.metadata({ topics: [] })).brokers.size, 3);
+          const configs = [{ name: "min.insync.replicas", value: `${Math.min(replicas, 2)}` }];
+          await admin.createTopics({ topics, partitions: 3, replicas, configs });
         },
         remove: async (queues) => {
           const listGroups = async () =>

@@ -3,11 +3,26 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 const LEADERS = "tests/clusters/kafka/mock/leader_change.test.ts";
 const TOPICS = "tests/clusters/kafka/mock/topic_errors.test.ts";
 const LOGIN = "tests/brokers/kafka/login.test.ts";
+const REPLICATION = "tests/core/publishing/kafka_replication.test.ts";
+const STALLS = "tests/core/publishing/kafka_stalls.test.ts";
 const SILENT_HOST = "tests/clusters/kafka/silent_host.slow.test.ts";
 const SINGLE_NODE = "tests/clusters/kafka/single_node_platformatic.slow.test.ts";
 
-/** The safeguards against the faults of `kafkajs`, and the log of deleted messages. */
+/** The safeguards against lossy topics, stalls and the faults of `kafkajs`, and the log of deleted messages. */
 export const kafkaMutants: readonly Mutant[] = [
+  ...mutantsOf("src/brokers/kafka/replication_guard.ts", REPLICATION, [
+    ["a Kafka topic needs two replicas", "replicas.length < SAFE_COPIES", "false", "can have a message alone"],
+    ["a Kafka write needs two replicas", "minInSync >= SAFE_COPIES", "true", "can have a message alone"],
+    ["a Kafka topic's settings are read again", "< settingsLastMs", "< Infinity", "looked up again"],
+    ["Kafka's replicas are checked after a send", 'basis === "replicasInSync"', "false", "its replicas in sync"],
+    ["a new Kafka topic gets three replicas", "SAFE_COPIES + 1, ", "", "up to three replicas"],
+  ]),
+  ...mutantsOf("src/brokers/kafka/broker.ts", STALLS, [
+    ["a stalled Kafka producer is replaced", "this.#connection.replaceProducer();", ";", "once a topic has stalled"],
+  ]),
+  ...mutantsOf("src/brokers/kafka/clients_in_use.ts", STALLS, [
+    ["a replaced Kafka producer finishes its sends", "this.#requests.has(client)", "false", "stays open"],
+  ]),
   ...mutantsOf("src/brokers/kafka/kafkajs_confirms.ts", LEADERS, [
     ["kafkajs's skipped records are resent", "!isStored(record, observation)", "false", "when a leader moves"],
     ["a keyless record's partition may change", "partitions.size === 1 && ", "", "every keyless message"],

@@ -12,7 +12,7 @@ export const platformaticMutants: readonly Mutant[] = [
     ["Platformatic's keys get Java's partition", "unreduced! & WITHOUT_SIGN_BIT", "undefined", "Java's partition"],
     [
       "a silent producer of Platformatic is replaced",
-      "this.#replace(producer);",
+      "this.#producer = this.#factory!();",
       ";",
       // The case of kafkajs cannot detect this mutant.
       "(?<!kafkajs) are replaced if their first host",
