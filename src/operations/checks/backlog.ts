@@ -29,6 +29,8 @@ import { maskPauses, maskTargets } from "../inspect/masks.ts";
 
 /** How the brokers' `LossGuard` starts the text of a refusal. */
 const LOSSY_SETUP = "confirmed messages can be lost";
+const REFUSED_TOPIC = new RegExp(`^TopicUnavailable: Cannot publish to topic ("[^"]+") of .+?: (${LOSSY_SETUP}.*)`);
+const SAMPLED_FAILURES = 100;
 
 /** A receiver, and how long its oldest claimable delivery has been due. */
 interface Overdue {
@@ -50,6 +52,7 @@ export async function backlogFindings(core: Core, now: Instant | undefined): Pro
     ...await waitFindings(core, working, await suspectFindings(core, health, working, now, pauses)),
     ...await hiddenWaitFindings(core, health, relays, now, pauses.nowMs),
     ...await outageFindings(core, workers, health),
+    ...await refusedTopicFindings(core, health),
     ...await retryFindings(core, health, relays, pauses),
     ...blockedWorkerFindings(workers),
     ...staleStatementFindings(workers),
@@ -127,7 +130,26 @@ async function storedRefusal(core: Core, receiverKey: string): Promise<string | 
   const { deliveries } = await storedDeliveries(core, filter);
   // An earlier failure may name a setting that has been fixed since.
   const error = deliveries.toSorted((a, b) => b.availableAt.getTime() - a.availableAt.getTime())[0]?.lastError;
-  return error?.slice(error.indexOf(LOSSY_SETUP)).replace(/^./, (first) => first.toUpperCase());
+  return error ? capitalized(error.slice(error.indexOf(LOSSY_SETUP))) : undefined;
+}
+
+/** A refused topic is no outage of its broker, so only the errors of its deliveries show it. Reads one page of them. */
+async function refusedTopicFindings(core: Core, { receivers }: HealthRecord): Promise<Finding[]> {
+  if (receivers.every(({ owed }) => owed === 0)) return [];
+  const { deliveries } = await storedDeliveries(core, { statuses: ["failed"], limit: SAMPLED_FAILURES });
+  const findings = new Map<string, Finding>();
+  // An earlier failure may name a setting that has been fixed since.
+  for (const { receiverKey, lastError } of deliveries.toSorted((a, b) => +a.availableAt - +b.availableAt)) {
+    const [, topic, refusal] = REFUSED_TOPIC.exec(lastError ?? "") ?? [];
+    if (refusal === undefined) continue;
+    const what = `topic ${topic} of receiver "${receiverKey}" is ${describeCause("lossySetup")}`;
+    findings.set(what, { id: "W008", level: "warning", what, hint: capitalized(refusal) });
+  }
+  return [...findings.values()];
+}
+
+function capitalized(text: string): string {
+  return text.replace(/^./, (first) => first.toUpperCase());
 }
 
 /**

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { kafkaBroker, type KafkaBrokerOptions } from "../../../src/brokers/kafka/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
+import { assertWaitsForRepair } from "../../brokers/waiting.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { followSource, moveClock } from "../../support/monotonic_clock.ts";
 
@@ -82,6 +83,17 @@ describe("a Kafka topic", () => {
       await cluster.publisher({ admin: cluster.admin, acceptLoss: true })();
       assert.deepEqual([cluster.stored, cluster.requests], [1, []]);
     }
+  });
+
+  it("makes its deliveries wait until it is repaired, and the log and check give the remedy", async () => {
+    const cluster = new Cluster({ replicas: 3, minInSync: 1 });
+    const producer = { connect: () => Promise.resolve(), send: () => Promise.resolve() };
+    await assertWaitsForRepair(kafkaBroker(producer, { admin: cluster.admin }), {
+      stored: /set min\.insync\.replicas=2/,
+      logged: /set min\.insync\.replicas=2/,
+      checked: /^topic "order\.placed" of receiver "publish\.kafka" is refused/,
+      repair: () => Promise.resolve(cluster.topic!.minInSync = 2),
+    });
   });
 
   it("needs no replicas on a single node, until that has been seen in a cluster", async () => {
