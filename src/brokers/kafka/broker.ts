@@ -175,7 +175,7 @@ function connectionFor(source: ProducerSource, name: string, guard: LossGuard): 
   }
   const producer = checkedProducer(first);
   const factory = isFactory(source) ? source as KafkaProducerFactory : undefined;
-  if (isConfluent(producer)) return new ConfluentConnection(producer, factory, guard);
+  if (isConfluent(producer)) return new ConfluentConnection(producer, factory, name, guard);
   return new KafkaJsConnection(producer, factory, name, guard);
 }
 
@@ -191,7 +191,7 @@ class Sender {
   readonly #ownAdmin: KafkaJsAdmin | undefined;
   /** Undefined if loss is accepted, or no client can ask about topics. */
   readonly #replication: ReplicationGuard | undefined;
-  /** Undefined if the producer cannot be replaced. */
+  /** Undefined if the producer cannot or need not be replaced. */
   readonly #stalls: TopicStalls | undefined;
   readonly #name: string;
   readonly #prefix: string;
@@ -203,7 +203,7 @@ class Sender {
     if (admin !== undefined) this.#ownAdmin = new KafkaJsAdmin(admin);
     const topics = this.#ownAdmin ?? this.#connection.admin;
     if (topics && !guard.acceptsLoss) this.#replication = new ReplicationGuard(topics, guard);
-    if (isFactory(source)) this.#stalls = new TopicStalls(name);
+    if (isFactory(source) && this.#connection.replaceProducer) this.#stalls = new TopicStalls(name);
     this.#name = name;
     this.#prefix = prefix;
   }
@@ -239,7 +239,7 @@ class Sender {
     const since = performance.now();
     const errors = await this.#sendIfSafe(topic, records).catch((error) => records.map(() => failureFrom(error)));
     try {
-      if (!this.#isClosed && this.#stalls?.record(topic, errors, since)) this.#connection.replaceProducer();
+      if (!this.#isClosed && this.#stalls?.record(topic, errors, since)) this.#connection.replaceProducer!();
       return errors;
     } catch (factoryError) {
       return errors.map((error) => error && failureFrom(factoryError));

@@ -50,6 +50,11 @@ export class ConfluentAdmin implements TopicAdmin {
     await this.#ask((admin) => admin.createTopics({ topics: [topic], timeout: TIMEOUT_MS }).catch(throwFirst));
   }
 
+  /** Resolves once no request is using the producer. */
+  async untilIdle(): Promise<void> {
+    await this.#latestRequest;
+  }
+
   #ask<T>(request: (admin: Admin, producer: KafkaProducer) => Promise<T>): Promise<T> {
     return this.#withProducer((producer) => {
       this.#createsTopics = allowsTopicCreation(producer);

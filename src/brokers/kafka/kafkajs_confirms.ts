@@ -21,6 +21,8 @@ const UNACKNOWLEDGED: LossRisk = {
   remedy: "do not override acks",
 };
 
+type Producer = Pick<KafkaProducer, "send">;
+
 /** The partition that one try chose for each record. */
 type Assignment = ReadonlyMap<unknown, number>;
 
@@ -46,7 +48,7 @@ export class ConfirmingSender {
   }
 
   /** Returns one result per record: the client's error, or undefined for success. Never throws. */
-  async send(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
+  async send(producer: Producer, topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]> {
     if (records.length === 1) return [await this.#sendOne(producer, topic, records[0]!)];
     if (this.#seesTries === undefined) {
       // One record shows whether batches can be confirmed, without the risk of having to repeat one.
@@ -59,7 +61,7 @@ export class ConfirmingSender {
     return await this.#sendSingly(producer, topic, records);
   }
 
-  async #sendBatch(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<unknown[]> {
+  async #sendBatch(producer: Producer, topic: string, records: readonly KafkaRecord[]): Promise<unknown[]> {
     let observation: Observation;
     try {
       observation = await this.#observe(producer, topic, records);
@@ -73,7 +75,7 @@ export class ConfirmingSender {
   }
 
   /** Sends different keys concurrently. A record waits for the previous one of its key, and fails if that one does. */
-  #sendSingly(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<unknown[]> {
+  #sendSingly(producer: Producer, topic: string, records: readonly KafkaRecord[]): Promise<unknown[]> {
     const latest = new Map<string | null, Promise<unknown>>();
     return Promise.all(records.map((record) => {
       const send = (): Promise<unknown> => this.#sendOne(producer, topic, record);
@@ -83,7 +85,7 @@ export class ConfirmingSender {
     }));
   }
 
-  async #sendOne(producer: KafkaProducer, topic: string, record: KafkaRecord): Promise<unknown> {
+  async #sendOne(producer: Producer, topic: string, record: KafkaRecord): Promise<unknown> {
     try {
       const { acknowledged } = await this.#observe(producer, topic, [record]);
       // The client silently drops a record whose partition is not in the topic's metadata.
@@ -95,7 +97,7 @@ export class ConfirmingSender {
     }
   }
 
-  async #observe(producer: KafkaProducer, topic: string, records: readonly KafkaRecord[]): Promise<Observation> {
+  async #observe(producer: Producer, topic: string, records: readonly KafkaRecord[]): Promise<Observation> {
     const assignments: Assignment[] = [];
     let wasAddressed = false;
     const messages = [...records];

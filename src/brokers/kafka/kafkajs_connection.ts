@@ -1,4 +1,5 @@
 import type { LossGuard, LossRisk } from "../shared/loss_guard.ts";
+import { replyWithin } from "../shared/timeouts.ts";
 import { causeOf, isMetadataError, rejectionOf } from "./errors.ts";
 import { ConfirmingSender } from "./kafkajs_confirms.ts";
 import {
@@ -11,6 +12,9 @@ import {
   notConnected,
   type ProducerConnection,
 } from "./producer.ts";
+
+/** The client retries a node that is cut off for minutes. Its retries after Kafka's own refusals end sooner than this. */
+const REPLY_LIMIT_MS = 25_000;
 
 /** A producer and its state. */
 interface Session {
@@ -97,7 +101,7 @@ export class KafkaJsConnection implements ProducerConnection {
     session.isUsed = true;
     try {
       await (session.connecting ??= session.producer.connect());
-      const errors = await this.#sender.send(session.producer, topic, records);
+      const errors = await this.#sender.send({ send: (batch) => this.#sendInTime(session, batch) }, topic, records);
       if (errors.some((error) => error !== undefined && !rejectionOf(error))) session.connecting = undefined;
       return errors;
     } catch (error) {
@@ -109,6 +113,16 @@ export class KafkaJsConnection implements ProducerConnection {
       session.activeSends--;
       this.#disconnectIfUnused(session);
     }
+  }
+
+  /** A producer that cannot be replaced is waited for, because its next send would fare no better. */
+  #sendInTime(session: Session, batch: unknown): Promise<unknown> {
+    session.activeSends++;
+    const sending = Promise.try(() => session.producer.send(batch)).finally(() => {
+      session.activeSends--;
+      this.#disconnectIfUnused(session);
+    });
+    return this.#canReplace ? replyWithin(REPLY_LIMIT_MS, "a write", sending) : sending;
   }
 
   #open(producer: KafkaProducer): Session {

@@ -30,8 +30,11 @@ export interface ProducerConnection {
   send(topic: string, records: readonly KafkaRecord[]): Promise<readonly unknown[]>;
   /** What to add to the report of a rejection, if the client may be its cause. */
   adviceFor?(error: unknown): string | undefined;
-  /** Sends with a new producer from now on, which may ask another node. Call it only if there is a factory. */
-  replaceProducer(): void;
+  /**
+   * Sends with a new producer from now on, which may ask another node. Call it only if there is a factory. Undefined if
+   * the connection gets past such a node by itself.
+   */
+  replaceProducer?(): void;
   /** Disconnects the producers that the factory created. */
   close(): Promise<void>;
 }

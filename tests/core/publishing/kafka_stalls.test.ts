@@ -3,12 +3,15 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { kafkaBroker, type KafkaProducerFactory } from "../../../src/brokers/kafka/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
+import { message } from "../../brokers/suite.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { followSource, moveClock } from "../../support/monotonic_clock.ts";
 
 const [REQUEST_TIMED_OUT, TOPIC_AUTHORIZATION_FAILED] = [7, 29];
 /** Has the code where each client puts it. */
 const refusal = (code: number) => Promise.reject(Object.assign(new Error("refused"), { code, apiCode: code }));
+
+const messageFor = (topic: string) => message(1, { topic, key: "k" });
 
 type Send = () => Promise<unknown>;
 type Close = () => Promise<void>;
@@ -24,7 +27,6 @@ const getSendTopicPartitions = (
 const CLIENTS: Record<string, (send: Send, close: Close) => object> = {
   "@platformatic/kafka": (send, close) => ({ send, close, getSendTopicPartitions }),
   "kafkajs": (send, disconnect) => ({ send, connect, disconnect }),
-  "Confluent's client": (send, disconnect) => ({ send, connect, disconnect, dependentAdmin() {} }),
 };
 
 for (const [name, producerOf] of Object.entries(CLIENTS)) {
@@ -39,8 +41,7 @@ for (const [name, producerOf] of Object.entries(CLIENTS)) {
     const broker = kafkaBroker(create as KafkaProducerFactory, { acceptLoss: true });
     const publish = (topic: string, given: Send = () => Promise.resolve()): Promise<string> => {
       answer = given;
-      const message = { id: "1", topic, key: "k", version: 1, contentType: "text/plain", headers: {} };
-      return broker.send({ ...message, body: new Uint8Array() }, { signal: new AbortController().signal })
+      return broker.send(messageFor(topic), { signal: new AbortController().signal })
         .then(() => "confirmed", String);
     };
     return { state, publish, ...followSource(() => 0) };
@@ -90,3 +91,38 @@ for (const [name, producerOf] of Object.entries(CLIENTS)) {
     });
   });
 }
+
+describe("a producer of Confluent's client whose send is overdue", () => {
+  /** Each lookup takes as long as a stall. */
+  function producerOf(send: Send, lookUp: () => Promise<unknown>) {
+    const fetchTopicMetadata = () => (moveClock(timeouts.stallMs), lookUp().then(() => [{ partitions: [] }]));
+    const dependentAdmin = () => ({ connect, fetchTopicMetadata });
+    return { connect, disconnect: connect, send, dependentAdmin, _getInternalClient: () => ({ globalConfig: {} }) };
+  }
+  function shortenStalls(): Disposable {
+    const { stallMs } = timeouts;
+    timeouts.stallMs = 10;
+    return { [Symbol.dispose]: () => void Object.assign(timeouts, { stallMs }) };
+  }
+  const options = { signal: new AbortController().signal };
+
+  it("asks other nodes, and says why", async () => {
+    const logs = await recordLogs();
+    using _shortened = shortenStalls();
+    const confirmation = Promise.withResolvers<void>();
+    let lookups = 0;
+    const lookUp = () => Promise.resolve(++lookups === 3 && confirmation.resolve());
+    await using broker = kafkaBroker(() => producerOf(() => confirmation.promise, lookUp), { acceptLoss: true });
+    await broker.send(messageFor("a"), options);
+    assert.match(logs.lines("warning").join("\n"), /topic "a" has made no progress .*no reply/);
+  });
+
+  it("is replaced if its questions get no answer either", async () => {
+    using _shortened = shortenStalls();
+    const stuck = producerOf(() => new Promise(() => {}), () => Promise.reject(new Error("timed out")));
+    const producers = [stuck, producerOf(connect, connect)];
+    await using broker = kafkaBroker(() => producers.shift()!, { acceptLoss: true });
+    await assert.rejects(broker.send(messageFor("a"), options), /^BrokerUnavailable: .*no answer to a write/);
+    await broker.send(messageFor("a"), options);
+  });
+});

@@ -18,7 +18,7 @@ export const kafkaMutants: readonly Mutant[] = [
     ["a new Kafka topic gets three replicas", "SAFE_COPIES + 1, ", "", "up to three replicas"],
   ]),
   ...mutantsOf("src/brokers/kafka/broker.ts", STALLS, [
-    ["a stalled Kafka producer is replaced", "this.#connection.replaceProducer();", ";", "once a topic has stalled"],
+    ["a stalled Kafka producer is replaced", "this.#connection.replaceProducer!();", ";", "once a topic has stalled"],
   ]),
   ...mutantsOf("src/brokers/kafka/clients_in_use.ts", STALLS, [
     ["a replaced Kafka producer finishes its sends", "this.#requests.has(client)", "false", "stays open"],
