@@ -80,12 +80,14 @@ export class ConfluentConnection implements ProducerConnection {
    * to the admin names a node at random for its next request, and the producer keeps the newest leader that it hears of.
    * If that node is the one that holds the write, the request waits behind it, and only a new producer helps.
    */
-  async #lookForLeaders(producer: KafkaProducer, topic: string, sending: Promise<unknown>): Promise<void> {
+  async #lookForLeaders(producer: KafkaProducer, topic: string, sending: Promise<unknown[]>): Promise<void> {
     const work = `publishing to topic "${topic}"`;
     const since = performance.now();
     while (!await completesWithin(sending, timeouts.stallMs / LOOKUPS_PER_STALL) && !this.#isClosed) {
       const lookup = this.admin?.partitionsOf(topic).then(() => undefined, failureFrom);
-      const error = await Promise.race([lookup, sending.then(() => undefined)]);
+      const error = await Promise.race([sending, lookup]);
+      const hasEnded = Array.isArray(error);
+      if (hasEnded) break;
       // The client also holds messages for a topic that is missing, in case it is being created.
       if (rejectionOf(error)) continue;
       const mustLeave = this.#stalls.onSetback(work, { reason: describeCause("noReply"), since });
