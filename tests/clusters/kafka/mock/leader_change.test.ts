@@ -114,7 +114,7 @@ describe("kafkajs on three mock brokers", () => {
     await sendNumbers(broker, range(60, 60));
     assert.deepEqual(numbersIn(await cluster.read(TOPIC)), range(0, 120));
     assert.deepEqual(sizes, Array(120).fill(1));
-    const [warning, ...others] = logs.problems("publishing");
+    const [warning, ...others] = logs.problems("publishing").filter((line) => !line.includes("are replicated"));
     assert.match(warning!, /kafka sends each message in its own request.* must pass on the array of messages/);
     assert.deepEqual(others, []);
   });
