@@ -14,7 +14,24 @@ interface ConfluentClient {
 
 interface InternalClient {
   readonly globalConfig?: Readonly<Record<string, unknown>>;
-  getMetadata(options: object, callback: (error: unknown, metadata: { brokers: readonly unknown[] }) => void): void;
+  isConnected(): boolean;
+  getMetadata(options: MetadataOptions, callback: (error: unknown, metadata: Metadata) => void): void;
+}
+
+interface MetadataOptions {
+  readonly topic?: string;
+  readonly allTopics: boolean;
+  /** In milliseconds. */
+  readonly timeout: number;
+}
+
+/** A topic that is missing or forbidden has no partitions. */
+interface Metadata {
+  readonly brokers: readonly unknown[];
+  readonly topics: readonly {
+    readonly name: string;
+    readonly partitions: readonly { readonly replicas: readonly number[]; readonly isrs: readonly number[] }[];
+  }[];
 }
 
 /** Whether a producer or consumer comes from `@confluentinc/kafka-javascript`. */
@@ -37,13 +54,17 @@ export function allowsTopicCreation(producer: object): boolean {
   return String(settingsOf(producer)?.["allow.auto.create.topics"]) !== "false";
 }
 
-/** Counts the nodes that are up, which the client's admin does not tell. */
-export function countBrokers(producer: object, timeoutMs: number): Promise<number> {
+/** Throws unless the producer is connected. Its admin crashes the process if it is used after `disconnect()`. */
+export function requireConnected(producer: object): InternalClient {
   const internal = (producer as ConfluentClient)._getInternalClient?.();
-  if (!internal) return Promise.reject(new Error("the producer has not connected yet"));
+  if (internal?.isConnected()) return internal;
+  throw new Error("the producer has not connected yet, or has been disconnected");
+}
+
+/** Unlike the client's admin, this lists the nodes, needs no controller, and may overlap with `disconnect()`. */
+export function fetchMetadata(producer: object, options: MetadataOptions): Promise<Metadata> {
   return new Promise((resolve, reject) => {
-    const options = { allTopics: false, timeout: timeoutMs };
-    internal.getMetadata(options, (error, metadata) => error ? reject(error) : resolve(metadata.brokers.length));
+    requireConnected(producer).getMetadata(options, (error, metadata) => error ? reject(error) : resolve(metadata));
   });
 }
 

@@ -1,4 +1,5 @@
-import { allowsTopicCreation, countBrokers } from "./confluent.ts";
+import { allowsTopicCreation, fetchMetadata, requireConnected } from "./confluent.ts";
+import { UNKNOWN_TOPIC_OR_PARTITION } from "./errors.ts";
 import type { KafkaProducer } from "./producer.ts";
 import { type NewTopic, type PartitionNodes, throwFirst, type TopicAdmin } from "./topic_admin.ts";
 
@@ -18,8 +19,8 @@ export type WithProducer = <T>(request: (producer: KafkaProducer) => Promise<T>)
 /** Asks about topics over the connections of Confluent's producer. */
 export class ConfluentAdmin implements TopicAdmin {
   readonly #withProducer: WithProducer;
-  /** A dependent admin owns no connection, so it needs no `disconnect()`. */
-  readonly #admins = new WeakMap<KafkaProducer, Promise<Admin>>();
+  readonly #admins = new WeakMap<KafkaProducer, Admin>();
+  readonly #existing = new Set<string>();
   /** A request occupies one of Node's four worker threads until it ends, so requests take turns. */
   #latestRequest: Promise<unknown> = Promise.resolve();
   #createsTopics = false;
@@ -29,12 +30,33 @@ export class ConfluentAdmin implements TopicAdmin {
   }
 
   async partitionsOf(topic: string): Promise<readonly PartitionNodes[]> {
-    const [found] = await this.#ask((admin) => admin.fetchTopicMetadata({ topics: [topic], timeout: TIMEOUT_MS }));
+    const { brokers, topics } = await this.#ask((producer) => {
+      // A request that names a missing topic can make Kafka create it.
+      const mayCreate = this.#createsTopics && !this.#existing.has(topic);
+      return fetchMetadata(producer, { ...mayCreate ? {} : { topic }, allTopics: mayCreate, timeout: TIMEOUT_MS });
+    });
+    const partitions = topics.find(({ name }) => name === topic)?.partitions ?? [];
+    if (partitions.length > 0) {
+      this.#existing.add(topic);
+      return partitions.map(({ replicas, isrs }) => ({ replicas, isr: isrs }));
+    }
+    this.#existing.delete(topic);
+    // On a single node, the send goes ahead and shows whether the topic is missing or forbidden.
+    if (brokers.length > 1) return await this.askRandomNode(topic);
+    throw Object.assign(new Error("the topic is unknown"), { code: UNKNOWN_TOPIC_OR_PARTITION });
+  }
+
+  /** The admin asks the controller, as which each reply of a KRaft cluster names a node at random. */
+  async askRandomNode(topic: string): Promise<readonly PartitionNodes[]> {
+    const [found] = await this.#askAdmin((admin) => admin.fetchTopicMetadata({ topics: [topic], timeout: TIMEOUT_MS }));
     return found!.partitions;
   }
 
-  countNodes(): Promise<number> {
-    return this.#ask((_admin, producer) => countBrokers(producer, TIMEOUT_MS));
+  async countNodes(): Promise<number> {
+    const { brokers } = await this.#ask((producer) =>
+      fetchMetadata(producer, { allTopics: false, timeout: TIMEOUT_MS })
+    );
+    return brokers.length;
   }
 
   /** The client has no request for settings. */
@@ -47,7 +69,7 @@ export class ConfluentAdmin implements TopicAdmin {
   }
 
   async create(topic: NewTopic): Promise<void> {
-    await this.#ask((admin) => admin.createTopics({ topics: [topic], timeout: TIMEOUT_MS }).catch(throwFirst));
+    await this.#askAdmin((admin) => admin.createTopics({ topics: [topic], timeout: TIMEOUT_MS }).catch(throwFirst));
   }
 
   /** Resolves once no request is using the producer. */
@@ -55,20 +77,26 @@ export class ConfluentAdmin implements TopicAdmin {
     await this.#latestRequest;
   }
 
-  #ask<T>(request: (admin: Admin, producer: KafkaProducer) => Promise<T>): Promise<T> {
+  #ask<T>(request: (producer: KafkaProducer) => Promise<T>): Promise<T> {
     return this.#withProducer((producer) => {
       this.#createsTopics = allowsTopicCreation(producer);
-      const asking = this.#latestRequest.then(async () => request(await this.#adminOf(producer), producer));
+      const asking = this.#latestRequest.then(() => request(producer));
       this.#latestRequest = asking.catch(() => {});
       return asking;
     });
   }
 
-  #adminOf(producer: KafkaProducer): Promise<Admin> {
-    if (!this.#admins.has(producer)) {
-      const admin = (producer as KafkaProducer & { dependentAdmin(): Admin }).dependentAdmin();
-      this.#admins.set(producer, admin.connect().then(() => admin));
-    }
-    return this.#admins.get(producer)!;
+  /** A dependent admin owns no connection, so it needs no `disconnect()`. */
+  #askAdmin<T>(request: (admin: Admin) => Promise<T>): Promise<T> {
+    return this.#ask(async (producer) => {
+      requireConnected(producer);
+      let admin = this.#admins.get(producer);
+      if (!admin) {
+        admin = (producer as KafkaProducer & { dependentAdmin(): Admin }).dependentAdmin();
+        await admin.connect();
+        this.#admins.set(producer, admin);
+      }
+      return await request(admin);
+    });
   }
 }

@@ -84,7 +84,9 @@ export class ConfluentConnection implements ProducerConnection {
     const work = `publishing to topic "${topic}"`;
     const since = performance.now();
     while (!await completesWithin(sending, timeouts.stallMs / LOOKUPS_PER_STALL) && !this.#isClosed) {
-      const lookup = this.admin?.partitionsOf(topic).then(() => undefined, failureFrom);
+      // The application may disconnect its own producer at any time, which the client's admin does not survive.
+      const asking = this.#factory ? this.admin?.askRandomNode(topic) : this.admin?.partitionsOf(topic);
+      const lookup = asking?.then(() => undefined, failureFrom);
       const error = await Promise.race([sending, lookup]);
       const hasEnded = Array.isArray(error);
       if (hasEnded) break;
@@ -101,7 +103,7 @@ export class ConfluentConnection implements ProducerConnection {
   }
 
   async #withProducer<T>(request: (producer: KafkaProducer) => Promise<T>): Promise<T> {
-    if (this.#isClosed) throw new Error("the broker is closed");
+    this.#requireOpen();
     const producer = this.#producer ??= createProducer(this.#factory!);
     const login = this.#login ??= new ConfluentLogin(producer);
     const connecting = this.#connecting ??= login.connected.catch((error) => {
@@ -113,8 +115,13 @@ export class ConfluentConnection implements ProducerConnection {
       if (!await completesWithin(connecting, CONNECT_WAIT_MS)) {
         throw login.rejection ?? new Error("the producer has not connected yet");
       }
+      this.#requireOpen();
       return await request(producer);
     });
+  }
+
+  #requireOpen(): void {
+    if (this.#isClosed) throw new Error("the broker is closed");
   }
 
   /** A Confluent producer cannot connect twice, so a failed one must be replaced. Returns the error to report. */

@@ -97,7 +97,8 @@ describe("a producer of Confluent's client whose send is overdue", () => {
   function producerOf(send: Send, lookUp: () => Promise<unknown>) {
     const fetchTopicMetadata = () => (moveClock(timeouts.stallMs), lookUp().then(() => [{ partitions: [] }]));
     const dependentAdmin = () => ({ connect, fetchTopicMetadata });
-    return { connect, disconnect: connect, send, dependentAdmin, _getInternalClient: () => ({ globalConfig: {} }) };
+    const internal = { globalConfig: {}, isConnected: () => true };
+    return { connect, disconnect: connect, send, dependentAdmin, _getInternalClient: () => internal };
   }
   function shortenStalls(): Disposable {
     const { stallMs } = timeouts;
