@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { ConfigResourceTypes } from "kafkajs";
+import { MIN_IN_SYNC, TOPIC_RESOURCE } from "../../../src/brokers/kafka/topic_admin.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { message, send, untilSent } from "../../brokers/suite.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -11,7 +11,6 @@ import type { Kraft } from "./kraft.ts";
 import { placeWithTopic } from "./workload.ts";
 
 const OTHER = "order.shipped";
-const MIN_IN_SYNC = "min.insync.replicas";
 const REFUSED = /^TopicUnavailable: .*order\.placed" of kafka: confirmed messages can be lost, .*acceptLoss: true/;
 
 /** Topics that would lose confirmed messages with one node. The cluster must have three, which stay up. */
@@ -41,7 +40,7 @@ export function lossyTopicsSuite(client: KafkaClient, cluster: () => Promise<Kra
       await kafka.administer(async (admin) => {
         const { topics } = await admin.fetchTopicMetadata({ topics: [place.topic] });
         assert.deepEqual(new Set(topics[0]!.partitions.map(({ replicas }) => replicas.length)), new Set([3]));
-        const resources = [{ type: ConfigResourceTypes.TOPIC, name: place.topic, configNames: [MIN_IN_SYNC] }];
+        const resources = [{ type: TOPIC_RESOURCE, name: place.topic, configNames: [MIN_IN_SYNC] }];
         const reply = await admin.describeConfigs({ resources, includeSynonyms: false });
         const { configValue, configSource } = reply.resources[0]!.configEntries[0]!;
         // The test cluster's defaults are safe too, so the setting must be the topic's own.
@@ -65,7 +64,7 @@ export function lossyTopicsSuite(client: KafkaClient, cluster: () => Promise<Kra
       await using place = await placeWithTopic(client, kafka);
       const setMinInSync = (value: string) => {
         const configEntries = [{ name: MIN_IN_SYNC, value }];
-        const resources = [{ type: ConfigResourceTypes.TOPIC, name: place.topic, configEntries }];
+        const resources = [{ type: TOPIC_RESOURCE, name: place.topic, configEntries }];
         return kafka.administer((admin) => admin.alterConfigs({ resources, validateOnly: false }));
       };
       await untilSent(place.broker, message(0));
