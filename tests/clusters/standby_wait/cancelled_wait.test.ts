@@ -1,12 +1,33 @@
 /** An operator's cancel, or a restart, makes a commit visible that the standby does not have. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createOutbox, deliverPending, fire, receiver } from "../../../mod.ts";
+import { createOutbox, deliverPending, fire, OutcomeUnknown, receiver } from "../../../mod.ts";
 import { STATEMENTS_WORTH_A_LOGIN } from "../../../src/storage/postgres/connection/relay_pools.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { runOn } from "../../support/postgres_setups.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { Placed, untilWarned } from "./application.ts";
+import { Placed, untilWarned, warnings } from "./application.ts";
 import { Primary } from "./primary.ts";
+
+const WAS_CANCELLED = /a commit was cancelled while it waited for the synchronous standby/;
+
+// This comes first, because a process gives the warning only once.
+it("a wait that ends with its session, as in a shutdown, is an unknown outcome and not a cancel", async () => {
+  const logs = await recordLogs();
+  await using primary = await Primary.start();
+  const { storage } = await primary.open("a bare URL");
+  await using _storage = storage;
+  await using _wait = primary.endingWait();
+  const outcome = storage.transaction(async ({ client }) => {
+    await runOn(client, "insert into canary values (1)");
+    await primary.loseStandbyIn(client);
+  }).catch((error) => error);
+  await primary.untilCommitWaits();
+  await primary.admin`select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'watched'`;
+
+  assert.ok(await outcome instanceof OutcomeUnknown);
+  assert.deepEqual(warnings(logs, WAS_CANCELLED), []);
+});
 
 it("an event is not delivered before the standby has it, and the log says that the wait was cancelled", async () => {
   const logs = await recordLogs();
@@ -28,7 +49,7 @@ it("an event is not delivered before the standby has it, and the log says that t
   await primary.untilCommitWaits();
   await primary.admin`select pg_cancel_backend(pid) from pg_stat_activity where application_name = 'watched'`;
   await firing;
-  await untilWarned(logs, /a commit was cancelled while it waited for the synchronous standby/);
+  await untilWarned(logs, WAS_CANCELLED);
 
   const delivering = deliverPending(outbox);
   // Not just any statement, because the fire's declaration waits too.

@@ -11,6 +11,8 @@ import { query, statement } from "../statements/statement.ts";
 
 const log = logger(["storage", "postgres"]);
 
+const ADMIN_SHUTDOWN = "57P01";
+
 /**
  * Returns a row if this session's commits need a standby. Takes no locks.
  *
@@ -63,9 +65,13 @@ function requiredStandbys(standbyNames: string): number {
   return Number(/^\s*(?:any|first)?\s*(\d+)\s*\(/i.exec(standbyNames)?.[1] ?? 1);
 }
 
-/** A commit whose wait was cancelled succeeds, and only this notice says that the standby may not have it. */
+/**
+ * A commit whose wait was cancelled succeeds, and only this notice says that the standby may not have it. A shutdown
+ * sends one too, but then closes the connection, so the commit fails with an unknown outcome.
+ */
 export function warnIfWaitCancelled(notice: unknown): void {
-  if ((notice as { readonly routine?: unknown } | null)?.routine !== "SyncRepWaitForLSN") return;
+  const { routine, code } = (notice ?? {}) as { readonly routine?: unknown; readonly code?: unknown };
+  if (routine !== "SyncRepWaitForLSN" || code === ADMIN_SHUTDOWN) return;
   warnOnce(THIS_PROCESS, "standby wait cancelled", null, () => {
     log.warn(
       "a commit was cancelled while it waited for the synchronous standby. It is visible, but a failover can lose it. " +
