@@ -32,7 +32,7 @@ import { Preview } from "../../../src/operations/shared/preview.ts";
 import { PING_TIMEOUT_MS } from "../../../src/storage/connection/deadline.ts";
 import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { passDeadlines } from "../../support/manual_time.ts";
+import { passDeadlines, StoppedClock } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { messageOf, Placed, startConsumer } from "./application.ts";
 import { OWN_POOLS, Primary } from "./primary.ts";
@@ -108,6 +108,8 @@ describe("an answer of already done", () => {
     const fireJoined = (onDuplicate: "throw" | "ignore") =>
       sql.begin((trx) => fireOnce(joinTransaction(outbox, trx), onDuplicate));
     const id = await fireOriginal(outbox);
+    // A joined transaction waits for only a few seconds.
+    stack.use(new StoppedClock());
 
     assert.equal(await answerAfterWait(() => fireJoined("ignore")), id);
     assert.ok(await answerAfterWait(() => fireJoined("throw")) instanceof DuplicateEvent);

@@ -19,7 +19,7 @@ import { checkWithNotes } from "../../../src/operations/checks/check.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { passDeadlines } from "../../support/manual_time.ts";
+import { passDeadlines, StoppedClock } from "../../support/manual_time.ts";
 import { queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
@@ -120,6 +120,8 @@ it("on MySQL, each answer of already done waits for the semi-synchronous replica
 
   const connection = stack.adopt(await pool.getConnection(), (connection) => connection.release());
   await connection.beginTransaction();
+  // A joined transaction waits for only a few seconds.
+  stack.use(new StoppedClock());
   const fireJoined = () => fire(joinTransaction(outbox, connection), Placed({ id: 1 }), { dedupeKey: "order-1" });
   assert.ok(await answerAfterWait(fireJoined) instanceof DuplicateEvent);
   await connection.rollback();
