@@ -293,10 +293,10 @@ export function ormContract(name: OrmName, options: { prepare?: true } = {}): vo
 
         it("cancels deliveries with the change", async () => {
           await joined(place);
-          const cancel = async (trx: unknown, join: Join<unknown>) =>
-            assert.deepEqual(await cancelDeliveries(join(trx), { receivers: ["durable"], reason: "withdrawn" }), {
-              cancelled: 1,
-            });
+          const cancel = async (trx: unknown, join: Join<unknown>) => {
+            const once = () => cancelDeliveries(join(trx), { receivers: ["durable"], reason: "withdrawn" });
+            assert.deepEqual([await once(), await once()], [{ cancelled: 1 }, { cancelled: 0 }]);
+          };
           await assert.rejects(joined((trx, join) => cancel(trx, join).then(fail)), failure);
           assert.deepEqual(await statuses(), ["pending"]);
           await joined(cancel);
