@@ -321,6 +321,14 @@ export const postgresMutants: readonly Mutant[] = [
       "is left alone",
     ],
   ]),
+  ...mutantsOf(`${STATEMENTS}/stalled_sessions.ts`, "tests/postgres/storage/stalled_other_login.test.ts", [
+    ["Other login: a hidden session is found", "or activity.state is null and", "or false and", "is hidden"],
+    ["Other login: a hidden session is not ended", "activity.state is not null\n", "true\n", "is hidden"],
+    ["Other login: the right to end it is checked", "pg_has_role('pg_signal_backend', 'usage')", "true", "may not"],
+  ]),
+  ...mutantsOf("src/operations/checks/backlog.ts", OUTBOX, [
+    ["Postgres: a frozen relay serves no lane", "!abandoned.has(key)", "true", "a silent worker's transaction"],
+  ]),
   ...mutantsOf(`${STATEMENTS}/settle.ts`, SUITE, [
     [
       "Postgres: enqueued tasks are not released",

@@ -65,6 +65,16 @@ export const standbyMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", CANCELLED, [
     ["Standby: claims wait for it", " and not ${HAS_SYNCHRONOUS_STANDBY}", "", "is not delivered"],
+    [
+      "Standby: none is needed without WAL senders",
+      " and current_setting('max_wal_senders') <> '0'",
+      "",
+      "without WAL senders",
+      DIAGNOSIS,
+    ],
+  ]),
+  ...mutantsOf("src/storage/postgres/connection/standby.ts", CANCELLED, [
+    ["Standby: a shutdown is not a cancel", " || code === ADMIN_SHUTDOWN", "", "as in a shutdown"],
   ]),
   ...mutantsOf("src/storage/postgres/append.ts", DONE, [
     ["Standby: an ignored duplicate waits", "await tx.send(awaitStandby(), [], false)", "void 0", "may only fire"],
