@@ -110,8 +110,8 @@ export const COMMITS_NEED_STANDBY = `${HAS_SYNCHRONOUS_STANDBY}
   and not pg_is_in_recovery()`;
 
 /**
- * Identifies the database, as to tell whether a transaction is on the outbox's. It uses the server's start time, because
- * a copy of the server shares every stored identifier. Null on a standby.
+ * Identifies the database and its server. It uses the server's start time, because a copy of the server shares every
+ * stored identifier. Null on a standby.
  */
 export const DATABASE_ID = `
   case when not pg_is_in_recovery() then
