@@ -1,7 +1,7 @@
 import { BODY_CONSUMED, readBody } from "../../util/request_body.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import { type Duration, positive } from "../../util/duration.ts";
-import { isSigned, webhookKeys } from "./signature.ts";
+import { checkSignature, trustedKeys } from "./signature.ts";
 import { isAttribute } from "../../messaging/cloud_event.ts";
 import type { IncomingMessage } from "../../messaging/subscription.ts";
 import { shareErrorClasses } from "../../util/copies.ts";
@@ -40,9 +40,10 @@ export interface VerifyWebhookOptions {
  *
  * Binary-mode CloudEvents are rejected, because their unsigned attributes could be forged.
  *
- * @param secret the secret, or all valid secrets during rotation
+ * @param secret the shared secret (`whsec_...`) or the sender's ed25519 public key (`whpk_...`), or all valid ones
+ * during rotation
  * @throws {WebhookRefused} if the signature is missing, wrong or expired, or the body is too large
- * @throws {TypeError | RangeError} for an invalid secret or option
+ * @throws {TypeError | RangeError} for an invalid secret, key or option, or a private key (`whsk_...`)
  *
  * @example The receiving side
  * ```ts
@@ -71,7 +72,7 @@ export async function verifyWebhook(
 ): Promise<IncomingMessage> {
   rejectUnknownOptions(options, ["tolerance", "maxBytes"], "verify a webhook");
   const { tolerance = { minutes: 5 }, maxBytes = 1.25 * 1024 * 1024 } = options;
-  const keys = webhookKeys(secret, "verify a webhook");
+  const keys = trustedKeys(secret, "verify a webhook");
   const toleranceMs = positive(tolerance, "the tolerance of a webhook");
   requireInteger(maxBytes, 1, Number.MAX_SAFE_INTEGER, "maxBytes of a webhook");
 
@@ -84,7 +85,8 @@ export async function verifyWebhook(
     throw new WebhookRefused(401, "its timestamp is invalid or outside the tolerance");
   }
   const body = await bodyOf(request, maxBytes);
-  if (!isSigned(keys, signature, id, seconds, body)) throw new WebhookRefused(401, "its signature is wrong");
+  const mismatch = await checkSignature(keys, signature, id, seconds, body);
+  if (mismatch !== undefined) throw new WebhookRefused(401, mismatch);
   if ([...headers.keys()].some(isAttribute)) {
     throw new WebhookRefused(400, "it is a CloudEvent in binary mode, whose attributes are not signed");
   }
