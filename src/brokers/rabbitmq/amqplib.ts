@@ -1,13 +1,8 @@
 // Workarounds for `amqplib`, shared by the RabbitMQ publisher, subscription and task queue. Most need the client's
 // private members, which `checkPrivateMembers` lists.
 
-import type { Logger } from "../../util/log.ts";
 import { checkMembers } from "../../util/lost_guards.ts";
 import { replyWithin, timeouts } from "../shared/timeouts.ts";
-
-/** In effect unlimited. RabbitMQ 4 also accepts -1, but 3.10 then drops a message at its first redelivery. */
-const DELIVERY_LIMIT = 2 ** 31 - 1;
-const PRECONDITION_FAILED = 406;
 
 const guardedConnections = new WeakSet<object>();
 
@@ -106,7 +101,20 @@ export function isBlocked(channel: object): boolean {
   return connectionOf(channel)?.blocked === true;
 }
 
-interface QueueChannel {
+/** Whether no other channel is open on this channel's connection. */
+export function hasConnectionToItself(channel: object): boolean {
+  return connectionOf(channel)?.channels?.slice(1).filter((other) => other != null).length === 1;
+}
+
+/** Whether the server is known to have at least this version. */
+export function isAtLeastVersion(channel: object, major: number, minor: number): boolean {
+  const [ownMajor = NaN, ownMinor = NaN] = String(connectionOf(channel)?.serverProperties?.version).split(".", 2)
+    .map(Number);
+  return ownMajor > major || (ownMajor === major && ownMinor >= minor);
+}
+
+/** A channel that declares queues. */
+export interface QueueChannel {
   assertQueue(queue: string, options: object): Promise<unknown>;
 }
 
@@ -116,6 +124,8 @@ export interface DeclaringChannel extends QueueChannel {
 }
 
 interface ProbeChannel extends DeclaringChannel {
+  checkQueue(queue: string): Promise<{ readonly consumerCount: number }>;
+  unbindQueue(queue: string, exchange: string, routingKey: string): Promise<unknown>;
   deleteExchange(exchange: string, options: object): Promise<unknown>;
   open(): Promise<unknown>;
   close(): Promise<unknown>;
@@ -123,55 +133,11 @@ interface ProbeChannel extends DeclaringChannel {
 }
 
 /**
- * Declares a durable queue that keeps a message however often it is redelivered; by default, RabbitMQ 4's quorum queues
- * drop it after 20 redeliveries. An existing queue's arguments cannot change, so it is used as it is, with a warning.
- *
- * @param type `"default"` leaves the type to the virtual host, which may choose quorum too
- */
-export async function declareQueue(
-  channel: QueueChannel,
-  queue: string,
-  type: "quorum" | "default",
-  log: Logger,
-): Promise<void> {
-  const isQuorum = type === "quorum";
-  const options = isQuorum ? { durable: true, arguments: { "x-queue-type": "quorum" } } : { durable: true };
-  const isBeforeVersion4 = parseInt(String(connectionOf(channel)?.serverProperties?.version)) < 4;
-  const probe = isQuorum || !isBeforeVersion4 ? await openProbe(channel) : undefined;
-  let mayDrop = isQuorum;
-  if (probe !== undefined) {
-    const unlimited = { durable: true, arguments: { ...options.arguments, "x-delivery-limit": DELIVERY_LIMIT } };
-    try {
-      await probe.assertQueue(queue, unlimited);
-      // Not awaited: amqplib never settles this if the connection is lost meanwhile.
-      probe.close().catch(() => {});
-      return;
-    } catch (error) {
-      if ((error as { code?: unknown }).code !== PRECONDITION_FAILED) {
-        // Callers abandon their channel after a failure, so fail on that one too: the server then closes it.
-        await channel.assertQueue(queue, unlimited);
-        return;
-      }
-      // Classic queues have no limit, and reject the argument as "invalid" instead.
-      mayDrop ||= String(error).includes("inequivalent arg 'x-delivery-limit'");
-    }
-  }
-  await channel.assertQueue(queue, options);
-  if (!mayDrop) return;
-  log.warn(
-    "queue {queue} has no x-delivery-limit, so RabbitMQ 4 drops a message after 20 redeliveries unless a policy raises " +
-      "the limit; add delivery-limit to the queue's policy. If it has none, add --vhost unless the queue is in the " +
-      "default virtual host, and run: {command}",
-    { queue, command: policyCommand(queue) },
-  );
-}
-
-/**
  * Opens a second channel on the same connection, because a rejected declaration closes its channel and the caller's may
  * be irreplaceable. amqplib has no public way from a channel to `createChannel()`, so this repeats what that method
  * does. Returns undefined for a wrapped or patched channel, and when the connection cannot open another.
  */
-export async function openProbe(channel: QueueChannel): Promise<ProbeChannel | undefined> {
+export async function openProbe(channel: object): Promise<ProbeChannel | undefined> {
   const connection = connectionOf(channel);
   if (connection === undefined || !("allocate" in channel) || Object.hasOwn(channel, "assertQueue")) return undefined;
   try {
@@ -183,13 +149,6 @@ export async function openProbe(channel: QueueChannel): Promise<ProbeChannel | u
   } catch {
     return undefined;
   }
-}
-
-function policyCommand(queue: string): string {
-  const pattern = `^${queue.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&")}$`;
-  const quoted = [`owed-${queue}`, pattern, JSON.stringify({ "delivery-limit": DELIVERY_LIMIT })]
-    .map((word) => `'${word.replaceAll("'", "'\\''")}'`);
-  return `rabbitmqctl set_policy --apply-to queues ${quoted.join(" ")}`;
 }
 
 function connectionOf(channel: object | undefined): Connection | undefined {

@@ -8,15 +8,18 @@ import {
   withConnectionCleanup,
 } from "./amqplib.ts";
 import { causeOf } from "./causes.ts";
-import { StalledTopics } from "./stalled_topics.ts";
 import { beforeSending, type FailureCause } from "../../util/failure_policy.ts";
+import { logger } from "../../util/log.ts";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import { TopicUnavailable } from "../../errors.ts";
 import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broker.ts";
 import { describeClientError, tooLarge, unavailable } from "../shared/errors.ts";
 import { type LossOptions, resolveAcceptLoss } from "../shared/loss_guard.ts";
+import { StallWatch } from "../shared/stall_watch.ts";
 import { keepPinging, replyWithin, timeouts } from "../shared/timeouts.ts";
+
+const log = logger(["publishing"]);
 
 /** The required part of an `amqplib` confirm channel. */
 export interface RabbitmqPublishChannel {
@@ -67,7 +70,7 @@ export const DEFAULT_EXCHANGE = "facts";
  * only that topic, and uses no attempts.
  *
  * @param channel a confirm channel, or a function that opens one. The function is called on first send and after the
- * channel closes, because `amqplib` does not reconnect
+ * channel closes or stops confirming, and should then try another node of a cluster first
  * @throws {TypeError | RangeError} for an unknown option, or one of the wrong type or out of range
  *
  * @example
@@ -99,6 +102,7 @@ export function rabbitmqBroker(
   requireInteger(maxMessageBytes, 1, 2 ** 31 - 1, "maxMessageBytes of a RabbitMQ broker");
   if (typeof channel !== "function") checkPrivateMembers(channel);
   const open = typeof channel === "function" ? withConnectionCleanup(channel) : () => Promise.resolve(channel);
+  const stalls = typeof channel === "function" ? new TopicStalls(name) : undefined;
   let sender: Promise<Sender> | undefined;
   return {
     name,
@@ -113,7 +117,7 @@ export function rabbitmqBroker(
         );
       }
       for (;;) {
-        const current = sender ??= Sender.open(open, exchange, name, typeof channel === "function");
+        const current = sender ??= Sender.open(open, exchange, name, stalls);
         try {
           return await (await current).send(message, signal);
         } catch (error) {
@@ -137,7 +141,7 @@ class TopicRefused extends Error {
   override readonly name = "TopicRefused";
 }
 
-/** The channel closed because the server rejected another message. */
+/** The channel closed because the server rejected another message, or did not confirm it. */
 class ClosedByOtherMessage extends Error {}
 
 /** Whether a channel error denies this topic. RabbitMQ truncates errors to 255 bytes, possibly inside the topic. */
@@ -154,11 +158,45 @@ const OVERSIZED = /message size \d+ is larger than (?:configured )?max size (\d+
 /** The longest routing key of AMQP 0-9-1. */
 const MAX_TOPIC_BYTES = 255;
 
+/** amqplib marks a nack only by this text. */
+const NACKED = "message nacked";
+
 const BLOCKED = "it blocks publishers because of a disk or memory alarm";
-const STALLED =
-  "it answers, but does not confirm this topic's messages; a queue may have lost the majority of its nodes";
+const UNCONFIRMED = "it answers, but confirms no message";
+const STALLED = `${UNCONFIRMED} of this topic; its node or a queue may have lost the majority`;
 
 type Confirmed = (error?: unknown, returned?: string) => void;
+
+interface Sent {
+  readonly message: OutgoingMessage;
+  /** By `performance.now()`. */
+  readonly at: number;
+}
+
+/** Judges each topic's progress across channels. A quorum queue without a majority neither confirms nor rejects. */
+class TopicStalls {
+  readonly #watch: StallWatch;
+  /** The work of each topic that has had a setback, so that other confirms build no string. */
+  readonly #works = new Map<string, string>();
+
+  constructor(broker: string) {
+    this.#watch = new StallWatch(broker, log);
+  }
+
+  onConfirmed(topic: string): void {
+    const work = this.#works.get(topic);
+    if (work === undefined) return;
+    this.#works.delete(topic);
+    this.#watch.onProgress(work);
+  }
+
+  /** Returns true if the publisher must leave its node. */
+  onUnconfirmed({ message: { topic }, at }: Sent): boolean {
+    const work = `publishing to topic "${topic}"`;
+    this.#works.set(topic, work);
+    return this.#watch.onSetback(work, { reason: UNCONFIRMED, since: at });
+  }
+}
 
 /** One channel on which the exchange was declared. */
 class Sender {
@@ -168,21 +206,20 @@ class Sender {
   readonly #exchange: string;
   readonly #name: string;
   /** The callbacks of unconfirmed messages, mapped to those messages. */
-  readonly #waiting = new Map<Confirmed, OutgoingMessage>();
+  readonly #waiting = new Map<Confirmed, Sent>();
   readonly #returned = new Map<string, string>();
-  readonly #stalledTopics: StalledTopics;
-  readonly #isReplaceable: boolean;
+  /** Undefined if the channel cannot be replaced. */
+  readonly #stalls: TopicStalls | undefined;
   /** Aborts once every message is confirmed, including those whose callers have stopped waiting. */
   #watching: AbortController | undefined;
   #published = 0;
   #confirms = 0;
 
-  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string, isReplaceable: boolean) {
-    this.#isReplaceable = isReplaceable;
+  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string, stalls?: TopicStalls) {
     this.#channel = channel;
     this.#exchange = exchange;
     this.#name = name;
-    this.#stalledTopics = new StalledTopics(name);
+    this.#stalls = stalls;
     channel.on("return", ({ fields, properties }) => {
       this.#returned.set(returnKeyOf(properties?.messageId, fields?.routingKey), String(fields?.replyText));
     });
@@ -196,7 +233,7 @@ class Sender {
     open: () => Promise<RabbitmqPublishChannel>,
     exchange: string,
     name: string,
-    isReplaceable: boolean,
+    stalls: TopicStalls | undefined,
   ): Promise<Sender> {
     let channel: RabbitmqPublishChannel | undefined;
     try {
@@ -205,12 +242,12 @@ class Sender {
         // A plain channel would deliver every message but never confirm one.
         throw new Error("what was opened confirms nothing; open it with createConfirmChannel()");
       }
-      const sender = new Sender(channel, exchange, name, isReplaceable);
+      const sender = new Sender(channel, exchange, name, stalls);
       await sender.#declareExchange();
       return sender;
     } catch (error) {
       if (channel && isBlocked(channel)) throw unavailable(name, "full", BLOCKED);
-      if (channel && isReplaceable && causeOf(error) === "noReply") closeChannel(channel);
+      if (channel && stalls && causeOf(error) === "noReply") closeChannel(channel);
       const what = `its channel cannot be opened, or its exchange "${exchange}" not be declared`;
       throw unavailable(name, beforeSending(causeOf(error)), what, error);
     }
@@ -231,10 +268,7 @@ class Sender {
       const confirms = this.#confirms;
       // The reply may be queued behind many messages, so a failed ping is ignored if confirms arrived meanwhile.
       await this.#declareExchange().catch((error) => this.#confirms > confirms || Promise.reject(error));
-      // The channel stays open: it works, and its other topics may too.
-      for (const [confirmed, { topic }] of this.#waiting) {
-        if (this.#stalledTopics.checkWaiting(topic)) confirmed(unavailable(this.#name, "noReply", STALLED));
-      }
+      this.#checkProgress();
     };
     keepPinging(ping, watching.signal).catch((error) => {
       this.#stopWatching();
@@ -242,10 +276,29 @@ class Sender {
         for (const confirmed of this.#waiting.keys()) confirmed(unavailable(this.#name, "full", BLOCKED));
       } else {
         this.#end(describeClientError(error), causeOf(error));
-        if (this.#isReplaceable) closeChannel(this.#channel);
+        if (this.#stalls) closeChannel(this.#channel);
       }
     });
     return watching;
+  }
+
+  #checkProgress(): void {
+    const stalls = this.#stalls;
+    if (stalls === undefined) return this.#failWaiting(timeouts.stallMs);
+    if (!this.#waiting.values().some((sent) => stalls.onUnconfirmed(sent))) return;
+    this.#failWaiting(timeouts.pingMs);
+    // Later messages may belong to healthy topics, so they are resent on the next channel.
+    this.ended ??= new ClosedByOtherMessage(STALLED);
+    this.#end(STALLED, "noReply");
+    closeChannel(this.#channel);
+  }
+
+  /** Fails the messages that have waited at least this long. */
+  #failWaiting(ms: number): void {
+    const now = performance.now();
+    for (const [confirmed, { at }] of this.#waiting) {
+      if (now - at >= ms) confirmed(unavailable(this.#name, "noReply", STALLED));
+    }
   }
 
   #stopWatching(): void {
@@ -263,7 +316,7 @@ class Sender {
     const confirmed: Confirmed = (error, returned) => error ? reject(error) : resolve(returned);
     const aborted = () => reject(signal.reason);
     signal.addEventListener("abort", aborted);
-    this.#waiting.set(confirmed, message);
+    this.#waiting.set(confirmed, { message, at: performance.now() });
     let returned: string | undefined;
     try {
       const properties = {
@@ -279,7 +332,7 @@ class Sender {
         // RabbitMQ returns an unroutable message just before confirming it, so the entry belongs to this publish.
         // Remove it even if the caller has stopped waiting.
         const reason = this.#takeReturned(id, topic);
-        this.#stalledTopics.onConfirmed(topic);
+        if (this.ended === undefined && (!error || error.message === NACKED)) this.#stalls?.onConfirmed(topic);
         if (++this.#confirms === this.#published) this.#stopWatching();
         confirmed(error && this.#confirmError(topic, error), reason);
       });
@@ -303,9 +356,9 @@ class Sender {
     );
   }
 
-  // A nack comes from one of the topic's queues, and leaves the channel open. amqplib marks it only by this text.
+  // A nack comes from one of the topic's queues, and leaves the channel open.
   #confirmError(topic: string, error: Error): Error {
-    if (error.message !== "message nacked") {
+    if (error.message !== NACKED) {
       return unavailable(this.#name, causeOf(error), "it did not take the message", error);
     }
     const reason = "a queue bound to it is full or down; check its consumers and its length limit";
@@ -330,9 +383,9 @@ class Sender {
     const text = `its channel has ended (${reason})`;
     // Resend other messages only if the rejected one is identified. Otherwise it could close each new channel in a
     // loop.
-    const isKnown = this.#waiting.values().some(rejectionOf);
+    const isKnown = this.#waiting.values().some(({ message }) => rejectionOf(message));
     this.ended ??= isKnown ? new ClosedByOtherMessage(text) : unavailable(this.#name, cause, text);
-    for (const [confirmed, message] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
+    for (const [confirmed, { message }] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
   }
 }
 

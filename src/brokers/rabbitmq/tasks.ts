@@ -10,14 +10,22 @@
  * // In the relay: createOutbox({ tasks, ... }).
  * const tasks = rabbitmqTasks(async () => (await connect("amqp://localhost")).createConfirmChannel(), "deliveries");
  * // In the worker.
- * const channel = await (await connect("amqp://localhost")).createChannel();
- * const stop = await workRabbitmqTasks(channel, "deliveries", (message) => deliverTask(outbox, message));
+ * const open = async () => (await connect("amqp://localhost")).createChannel();
+ * const stop = await workRabbitmqTasks(open, "deliveries", (message) => deliverTask(outbox, message));
  * ```
  *
  * @module
  */
 import { Buffer } from "node:buffer";
-import { declareQueue, handleConnectionErrors, withConnectionCleanup } from "./amqplib.ts";
+import { closeChannel, handleConnectionErrors, isBlocked, openInTime, withConnectionCleanup } from "./amqplib.ts";
+import type { Delivered, Settlement } from "./channel_consumer.ts";
+import { consumerChannels } from "./consumer_channels.ts";
+import { keepConsuming } from "./keep_consuming.ts";
+import { declareTaskQueue } from "./queues.ts";
+import { StallWatch } from "../shared/stall_watch.ts";
+import { replyWithin, timeouts } from "../shared/timeouts.ts";
+import { unlessAborted } from "../shared/unless_aborted.ts";
+import { failureCauseOf, withFailureCause } from "../../util/failure_policy.ts";
 import { systemClock } from "../../util/clock.ts";
 import type { TaskBackend, TaskMessage } from "../../declaration/task.ts";
 import { requireInteger, requireName } from "../../util/validation.ts";
@@ -68,14 +76,17 @@ export interface RabbitmqChannel {
   /** Stops consuming. */
   // deno-lint-ignore no-explicit-any -- typed by the client library
   cancel(consumerTag: string): Promise<any>;
+  /** Listens for `error` and `close` events. */
+  // deno-lint-ignore no-explicit-any -- depends on the event
+  on?(event: string, listener: (value: any) => void): unknown;
 }
 
 /**
  * Creates a task backend for a durable work queue. Messages are persistent, and `enqueue` waits for the confirmation.
  *
  * @param channel a confirm channel, or a function that opens one. The function is called on first send and after the
- * channel closes, because `amqplib` does not reconnect
- * @param queue the queue's name; declared as durable on each channel's first send
+ * channel closes or stops confirming, and should then try another node of a cluster first
+ * @param queue the queue's name; declared on each channel's first send, as a quorum queue unless it exists
  * @throws {TypeError} for a blank name
  *
  * @example
@@ -96,11 +107,12 @@ export function rabbitmqTasks(
 ): TaskBackend {
   requireName(queue, "make a task backend", "its queue");
   const open = typeof channel === "function" ? withConnectionCleanup(channel) : () => Promise.resolve(channel);
+  const stalls = typeof channel === "function" ? new StallWatch("RabbitMQ", log) : undefined;
   // `open` may return the same channel again. Attach its listeners only once.
   const senders = new WeakMap<RabbitmqConfirmChannel, Sender>();
   const begin = async (): Promise<Sender> => {
-    const opened = await open();
-    const sender = senders.get(opened) ?? new Sender(opened, queue);
+    const opened = await openInTime(open);
+    const sender = senders.get(opened) ?? new Sender(opened, queue, stalls);
     senders.set(opened, sender);
     return sender;
   };
@@ -126,10 +138,15 @@ class Sender {
   hasEnded = false;
   readonly #channel: RabbitmqConfirmChannel;
   readonly #queue: string;
+  /** Undefined if the channel cannot be replaced. */
+  readonly #stalls: StallWatch | undefined;
+  readonly #work: string;
   readonly #returned = new Set<string>();
   #declared: Promise<unknown> | undefined;
 
-  constructor(channel: RabbitmqConfirmChannel, queue: string) {
+  constructor(channel: RabbitmqConfirmChannel, queue: string, stalls: StallWatch | undefined) {
+    this.#stalls = stalls;
+    this.#work = `enqueueing tasks in "${queue}"`;
     this.#channel = channel;
     this.#queue = queue;
     handleConnectionErrors(channel);
@@ -144,8 +161,27 @@ class Sender {
 
   async send(message: TaskMessage, signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
+    const since = performance.now();
+    // The time limit outlasts the signal, or a short lease would hide every stall.
+    const sending = replyWithin(timeouts.silenceMs, "a task", this.#publish(message, signal));
+    await unlessAborted(sending.catch((error) => Promise.reject(this.#onFailure(error, since))), signal);
+  }
+
+  /** Leaves a node that confirms nothing, and returns the error to throw. */
+  #onFailure(error: unknown, since: number): unknown {
+    if (this.hasEnded || failureCauseOf(error) !== "noReply") return error;
+    // An alarm blocks every node of the cluster.
+    if (isBlocked(this.#channel)) return withFailureCause(error as Error, "full");
+    if (this.#stalls?.onSetback(this.#work, { reason: "it confirms no message", since })) {
+      this.hasEnded = true;
+      closeChannel(this.#channel);
+    }
+    return error;
+  }
+
+  async #publish(message: TaskMessage, signal: AbortSignal): Promise<void> {
     try {
-      await (this.#declared ??= declareQueue(this.#channel, this.#queue, "default", log));
+      await (this.#declared ??= declareTaskQueue(this.#channel, this.#queue, log));
     } catch (error) {
       // A rejected declaration closes the channel, but the close event may arrive later.
       this.hasEnded = true;
@@ -154,11 +190,11 @@ class Sender {
     const messageId = `${message.deliveryId}-${message.claimedAt}`;
     await new Promise<void>((resolve, reject) => {
       signal.throwIfAborted();
-      signal.addEventListener("abort", () => reject(signal.reason), { once: true });
       const properties = { persistent: true, mandatory: true, contentType: "application/json", messageId };
       const confirmed = (error: unknown) => error ? reject(error) : resolve();
       this.#channel.sendToQueue(this.#queue, Buffer.from(JSON.stringify(message)), properties, confirmed);
     });
+    this.#stalls?.onProgress(this.#work);
     // RabbitMQ also confirms an unroutable message, after returning it.
     if (this.#returned.delete(messageId)) {
       this.#declared = undefined;
@@ -176,10 +212,14 @@ export interface WorkRabbitmqTasksOptions {
 /**
  * Consumes a task queue. A message is acknowledged after its delivery ran or no longer needs to. Malformed messages are
  * logged and dropped. After other errors, such as a database outage, the message is requeued a second later.
+ * If the server cancels the consumer or closes the channel, as after its `consumer_timeout`, the worker logs why and
+ * consumes again.
  *
+ * @param channel a function that connects and opens a channel. It is called again after a failure, and should then
+ * try another node of a cluster first. A channel also works, but the worker ends with its connection, and logs an error
  * @param work runs one task, usually `(message) => deliverTask(outbox, message)`
  * @returns a function that stops consuming and waits for running tasks
- * @throws the broker's error if it is unreachable, or the queue exists with different properties
+ * @throws {Error} if the broker is unreachable at startup, or the queue exists with different properties
  *
  * @example
  * ```ts no-run
@@ -188,12 +228,12 @@ export interface WorkRabbitmqTasksOptions {
  * import { workRabbitmqTasks } from "@owed/outbox/rabbitmq-tasks";
  *
  * declare const outbox: Outbox;
- * const channel = await (await connect("amqp://localhost")).createChannel();
- * const stop = await workRabbitmqTasks(channel, "deliveries", (message) => deliverTask(outbox, message));
+ * const open = async () => (await connect("amqp://localhost")).createChannel();
+ * const stop = await workRabbitmqTasks(open, "deliveries", (message) => deliverTask(outbox, message));
  * ```
  */
 export async function workRabbitmqTasks(
-  channel: RabbitmqChannel,
+  channel: RabbitmqChannel | (() => Promise<RabbitmqChannel>),
   queue: string,
   work: (message: TaskMessage) => Promise<unknown>,
   options: WorkRabbitmqTasksOptions = {},
@@ -201,35 +241,47 @@ export async function workRabbitmqTasks(
   const { concurrency = 10 } = options;
   requireName(queue, "consume tasks", "the queue");
   requireInteger(concurrency, 1, 1000, "the option concurrency");
-  await declareQueue(channel, queue, "default", log);
-  await channel.prefetch(concurrency);
   const stopping = new AbortController();
-  const inFlight = new Set<Promise<void>>();
-  const { consumerTag } = await channel.consume(queue, (message: Incoming | null) => {
-    if (message === null) return log.error("the task queue {queue} was deleted; consuming has stopped", { queue });
-    const working = processTask(channel, message, work, stopping.signal).finally(() => inFlight.delete(working));
-    inFlight.add(working);
+  const ready = Promise.withResolvers<void>();
+  const running = new Set<Promise<Settlement>>();
+  const consuming = keepConsuming(consumerChannels(channel), {
+    log,
+    queues: [queue],
+    prefetch: concurrency,
+    signal: stopping.signal,
+    onReady: ready.resolve,
+    // One long task must not keep the other slots idle.
+    mayOverlap: true,
+    declare: (channel) => declareTaskQueue(channel, queue, log),
+    async handle(message, _queue, signal) {
+      // The prefetch limit does not count the tasks of an earlier consumer.
+      while (running.size >= concurrency && !signal.aborted) {
+        await unlessAborted(Promise.race(running), signal).catch(() => {});
+      }
+      if (signal.aborted) return "requeue";
+      const task = runTask(message, work, signal).finally(() => running.delete(task));
+      running.add(task);
+      return await task;
+    },
+  });
+  await Promise.race([ready.promise, consuming]);
+  const ended = consuming.catch((error: Error) => {
+    log.error("the worker of the task queue {queue} has stopped: {reason}", { queue, reason: error.message });
   });
   return async () => {
     stopping.abort();
-    await channel.cancel(consumerTag);
-    await Promise.all(inFlight);
+    await ended;
   };
 }
 
-interface Incoming {
-  readonly content: Uint8Array;
-}
-
-async function processTask(
-  channel: RabbitmqChannel,
-  message: Incoming,
+async function runTask(
+  message: Delivered,
   work: (message: TaskMessage) => Promise<unknown>,
   stopping: AbortSignal,
-): Promise<void> {
-  let settle = () => channel.ack(message);
+): Promise<Settlement> {
   try {
     await work(parseTask(message));
+    return "ack";
   } catch (error) {
     // Retrying a malformed message cannot help. Its delivery, if any, is claimed again when the lease lapses.
     const isMalformed = error instanceof TaskRefused;
@@ -237,18 +289,13 @@ async function processTask(
       error: errorType(error),
       fate: isMalformed ? "dropped" : "given back to the broker",
     });
-    settle = () => channel.nack(message, false, !isMalformed);
-    if (!isMalformed) await systemClock.sleep(REQUEUE_DELAY_MS, stopping);
-  }
-  try {
-    settle();
-  } catch (error) {
-    // The channel closed. The broker redelivers the message, which is a no-op if its delivery is settled.
-    log.debug("a task message could not be acknowledged ({error})", { error: errorType(error) });
+    if (isMalformed) return "drop";
+    await systemClock.sleep(REQUEUE_DELAY_MS, stopping);
+    return "requeue";
   }
 }
 
-function parseTask({ content }: Incoming): TaskMessage {
+function parseTask({ content }: Delivered): TaskMessage {
   try {
     return JSON.parse(new TextDecoder().decode(content));
   } catch {

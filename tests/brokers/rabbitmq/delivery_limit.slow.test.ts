@@ -89,13 +89,12 @@ describe("RabbitMQ's delivery limit", () => {
     await assert.rejects(consume(given.channel, given.queue), /Cannot subscribe to RabbitMQ: .*406/);
   });
 
-  it("a classic task queue gets no argument and no warning", async () => {
+  it("a new task queue keeps a message through 25 redeliveries", async () => {
     await using given = await setUp();
     const { channel, queue } = given;
     const logs = await recordLogs();
     await (await workRabbitmqTasks(channel, queue, () => Promise.resolve()))();
     await rabbitmqTasks(channel, queue).enqueue(task, notAborted);
-    await channel.assertQueue(queue, { durable: true });
     assert.equal(await afterRedeliveries(channel, queue), JSON.stringify(task));
     assert.deepEqual(logs.lines("warning", "tasks"), []);
   });

@@ -1,67 +1,83 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { connect } from "amqplib";
-import { rabbitmqBroker } from "../../../src/brokers/rabbitmq/mod.ts";
+import type { Broker } from "../../../mod.ts";
+import { rabbitmqBroker, type RabbitmqPublishChannel } from "../../../src/brokers/rabbitmq/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { failureCauseOf } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
-import { openBroker } from "../../support/brokers.ts";
+import { brokerUrl } from "../../support/brokers.ts";
 import { moveClock } from "../../support/monotonic_clock.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 
-// tests/clusters has a queue that really lacks its majority. Here its confirms are held back, beside a healthy topic.
-it("RabbitMQ: a topic that gets no confirms is reported once, while the other topics continue", async () => {
-  Object.assign(timeouts, { pingMs: 20, silenceMs: HANG_LIMIT_MS });
-  const logs = await recordLogs();
-  await using server = await openBroker("AMQP_URL");
-  const connection = await connect(server.url);
-  await using cleanup = new AsyncDisposableStack();
-  cleanup.defer(() => connection.close());
-  const channel = await connection.createConfirmChannel();
+/** Holds back the confirms of chosen topics, as a node without a majority does. tests/clusters has a real one. */
+async function setUp() {
+  Object.assign(timeouts, { pingMs: 20, silenceMs: 10 * HANG_LIMIT_MS, stallMs: HANG_LIMIT_MS });
+  const connection = await connect(brokerUrl("AMQP_URL"));
+  const own = await connection.createChannel();
   const exchange = `owed-test-${crypto.randomUUID()}`;
-  await channel.assertExchange(exchange, "topic", { durable: true });
-  cleanup.defer(async () => void await channel.deleteExchange(exchange));
-  await channel.bindQueue((await channel.assertQueue("", { exclusive: true })).queue, exchange, "#");
-
-  let held: (() => void)[] | undefined = [];
-  let pings = 0;
-  const broker = rabbitmqBroker({
-    assertExchange: (...args) => channel.assertExchange(...args).finally(() => pings++),
-    waitForConfirms: () => channel.waitForConfirms(),
-    on: (event, listener) => channel.on(event, listener),
-    publish: (exchange, topic, body, options, confirmed) =>
-      channel.publish(exchange, topic, body, options, (error) => {
-        if (held && topic === "stalled") held.push(() => confirmed(error));
-        else confirmed(error);
-      }),
-  }, { exchange });
-  const untilPinged = () => {
-    const goal = pings + 3;
-    return waitFor(() => pings >= goal, { what: "a ping" });
+  await own.assertExchange(exchange, "topic", { durable: true });
+  await own.bindQueue((await own.assertQueue("", { exclusive: true })).queue, exchange, "#");
+  const counts = { channels: 0, pings: 0 };
+  const stalled = new Set(["stalled"]);
+  return {
+    exchange,
+    counts,
+    stalled,
+    async open(): Promise<RabbitmqPublishChannel> {
+      const channel = await connection.createConfirmChannel();
+      counts.channels++;
+      return {
+        assertExchange: (...args) => channel.assertExchange(...args).finally(() => counts.pings++),
+        waitForConfirms: () => channel.waitForConfirms(),
+        on: (event, listener) => channel.on(event, listener),
+        publish: (exchange, topic, body, options, confirmed) =>
+          channel.publish(exchange, topic, body, options, stalled.has(topic) ? () => {} : confirmed),
+      };
+    },
+    /** Sends a message that gets no confirm, until it fails. */
+    async stall(broker: Broker): Promise<void> {
+      let hasEnded = false;
+      const sending = send(broker, message(1, { topic: "stalled" })).finally(() => hasEnded = true);
+      const isStall = (error: Error) => /lost the majority/.test(error.message) && failureCauseOf(error) === "noReply";
+      const rejection = assert.rejects(sending, isStall);
+      const goal = counts.pings + 3;
+      await waitFor(() => counts.pings >= goal, { what: "a ping" });
+      await send(broker, message(2, { topic: "healthy" }));
+      assert.equal(hasEnded, false, "a confirm may be late");
+      moveClock(timeouts.stallMs);
+      await rejection;
+    },
+    async [Symbol.asyncDispose]() {
+      await own.deleteExchange(exchange);
+      await connection.close();
+    },
   };
-  const isStall = (error: Error) => /lost the majority/.test(error.message) && failureCauseOf(error) === "noReply";
-  const stall = async () => {
-    let hasEnded = false;
-    const sending = send(broker, message(1, { topic: "stalled" })).finally(() => hasEnded = true);
-    const rejection = assert.rejects(sending, isStall);
-    await untilPinged();
-    assert.equal(hasEnded, false, "a confirm may be late");
-    moveClock(timeouts.silenceMs);
-    await waitFor(async () => (await send(broker, message(2, { topic: "healthy" })), hasEnded), { what: "the stall" });
-    await rejection;
-  };
+}
 
-  await stall();
-  await assert.rejects(send(broker, message(3, { topic: "stalled" })), isStall);
+it("RabbitMQ: a topic that gets no confirms moves the publisher, and is reported once", async () => {
+  const logs = await recordLogs();
+  await using given = await setUp();
+  const broker = rabbitmqBroker(given.open, { exchange: given.exchange });
+  await given.stall(broker);
+  await given.stall(broker);
+  assert.equal(given.counts.channels, 2);
   assert.equal(logs.problems().length, 1);
-  assert.match(logs.problems()[0]!, /confirmed no message of topic stalled .* rabbitmqctl cluster_status/);
+  assert.match(logs.problems()[0]!, /publishing to topic "stalled" has made no progress .* so trying another/);
 
-  for (const confirm of held) confirm();
-  held = undefined;
-  await send(broker, message(4, { topic: "stalled" }));
-  held = [];
-  await stall();
+  given.stalled.clear();
+  await send(broker, message(3, { topic: "stalled" }));
+  assert.equal(given.counts.channels, 3);
+  given.stalled.add("stalled");
+  await given.stall(broker);
   assert.equal(logs.problems().length, 2);
-  for (const confirm of held) confirm();
+});
+
+it("RabbitMQ: a stalled topic fails on the application's own channel, which stays in use", async () => {
+  await using given = await setUp();
+  const broker = rabbitmqBroker(await given.open(), { exchange: given.exchange });
+  await given.stall(broker);
+  await given.stall(broker);
+  assert.equal(given.counts.channels, 1);
 });

@@ -14,6 +14,7 @@ import { BrokerClock } from "../broker_clock.ts";
 import { assertOnce, enqueueThreeTimes, Fixture } from "../given.ts";
 
 const url = brokerUrl("AMQP_URL");
+const QUORUM = { durable: true, arguments: { "x-queue-type": "quorum", "x-delivery-limit": 2 ** 31 - 1 } };
 const notAborted = { signal: new AbortController().signal };
 const message: TaskMessage = { v: 1, deliveryId: "7", claimedBy: "box-1#ab", claimedAt: "1700000000000000" };
 
@@ -42,7 +43,7 @@ class Bench implements AsyncDisposable {
   /** Puts anything on the queue. */
   async put(text: string): Promise<void> {
     const channel = await this.connection.createConfirmChannel();
-    await channel.assertQueue(this.queue, { durable: true });
+    await channel.assertQueue(this.queue, QUORUM);
     channel.sendToQueue(this.queue, Buffer.from(text), { persistent: true });
     await channel.waitForConfirms();
     await channel.close();
@@ -52,7 +53,7 @@ class Bench implements AsyncDisposable {
   async waiting(): Promise<number> {
     const channel = await this.connection.createChannel();
     try {
-      return (await channel.assertQueue(this.queue, { durable: true })).messageCount;
+      return (await channel.assertQueue(this.queue, QUORUM)).messageCount;
     } finally {
       await channel.close();
     }
@@ -111,6 +112,33 @@ describe("RabbitMQ tasks", () => {
     const { deliveryMode, contentType, messageId } = got.properties;
     assert.deepEqual([deliveryMode, contentType, messageId], [2, "application/json", "7-1700000000000000"]);
     await channel.checkQueue(bench.queue);
+  });
+
+  it("a new queue is a quorum queue, whichever side declares it", async () => {
+    for (const side of ["relay", "worker"]) {
+      await using bench = await Bench.new();
+      if (side === "relay") await bench.tasks.enqueue(message, notAborted);
+      else await (await bench.work(() => Promise.resolve())).stop();
+      const channel = await bench.connection.createChannel();
+      assert.equal((await channel.assertQueue(bench.queue, QUORUM)).queue, bench.queue);
+    }
+  });
+
+  it("an existing classic queue keeps its messages and works, with one warning", async () => {
+    await using bench = await Bench.new();
+    const logs = await recordLogs();
+    const channel = await bench.connection.createConfirmChannel();
+    await channel.assertQueue(bench.queue, { durable: true });
+    channel.sendToQueue(bench.queue, Buffer.from(JSON.stringify({ ...message, deliveryId: "6" })));
+    await channel.waitForConfirms();
+    await bench.tasks.enqueue(message, notAborted);
+    const ran: string[] = [];
+    const { stop } = await bench.work(({ deliveryId }) => Promise.resolve(ran.push(deliveryId)));
+    await waitFor(() => ran.length === 2, { what: "both tasks" });
+    await stop();
+    assert.deepEqual(ran, ["6", "7"]);
+    assert.equal(logs.problems().length, 1);
+    assert.match(logs.problems()[0]!, /not known to be a quorum queue.*switch to a new queue name/);
   });
 
   it("two workers share thirty deliveries, and each runs once", async () => {
@@ -265,15 +293,6 @@ describe("RabbitMQ tasks", () => {
     assert.equal(await bench.waiting(), 1);
   });
 
-  it("a worker reports that its queue was deleted", async () => {
-    await using bench = await Bench.new();
-    const logs = await recordLogs();
-    await bench.work(() => Promise.resolve());
-    await bench.delete();
-    await waitFor(() => logs.lines("error", "tasks").length === 1, { what: "the line" });
-    assert.match(logs.lines("error", "tasks")[0]!, /was deleted; consuming has stopped/);
-  });
-
   it("reopens a closed channel unless the caller supplied it", async () => {
     await using bench = await Bench.new();
     const channels: Awaited<ReturnType<ChannelModel["createConfirmChannel"]>>[] = [];
@@ -320,7 +339,7 @@ describe("RabbitMQ tasks", () => {
     await using bench = await Bench.new();
     const logs = await recordLogs();
     const channel = await bench.connection.createChannel();
-    await channel.assertQueue(bench.queue, { durable: false });
+    await channel.assertQueue(bench.queue, { durable: true, arguments: { "x-max-length": 5 } });
     const backoff = { base: { hours: 1 }, cap: { hours: 1 } };
     const away = rabbitmqTasks(async () => (await connect("amqp://127.0.0.1:1")).createConfirmChannel(), bench.queue);
     for (const tasks of [away, bench.tasks]) {
