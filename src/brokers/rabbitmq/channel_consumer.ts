@@ -140,7 +140,7 @@ export class ChannelConsumer {
   async #explainCancel(queue: string): Promise<Error> {
     const cancelled = `the server cancelled the consumer of the queue "${queue}"`;
     const isBusy = this.#inFlight.size > 0;
-    const missing = await replyWithin(timeouts.pingMs, "a lookup", this.#lookUp(queue)).catch(() => undefined);
+    const missing = await replyWithin(timeouts.silenceMs, "a lookup", this.#lookUp(queue)).catch(() => undefined);
     if (/no queue/.test(missing ?? "")) {
       return withFailureCause(new Error(`${cancelled}, which was deleted`), "misconfigured");
     }

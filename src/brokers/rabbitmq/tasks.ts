@@ -116,19 +116,15 @@ export function rabbitmqTasks(
     senders.set(opened, sender);
     return sender;
   };
-  let sender: Promise<Sender> | undefined;
+  let sender: Sender | undefined;
+  let opening: Promise<Sender> | undefined;
   return {
     async enqueue(message, { signal }) {
-      const current = sender ??= begin();
-      let isClosed = true;
-      try {
-        const opened = await current;
-        isClosed = false;
-        await opened.send(message, signal).finally(() => isClosed = opened.hasEnded);
-      } finally {
-        // Keep the channel after a rejected message, because reopening may create another connection.
-        if (isClosed && sender === current) sender = undefined;
+      // Keep the channel after a rejected message, because reopening may create another connection.
+      if (sender === undefined || sender.hasEnded) {
+        sender = await (opening ??= begin().finally(() => opening = undefined));
       }
+      await sender.send(message, signal);
     },
   };
 }

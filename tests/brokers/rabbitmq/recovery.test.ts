@@ -10,10 +10,15 @@ import { KINDS, Worker } from "./worker.ts";
 
 const url = brokerUrl("AMQP_URL");
 
-/** Ends a consumer as RabbitMQ 4.3 does after a timeout. consumer_timeout.slow.test.ts has the real one. */
-async function cancel(channel: Channel): Promise<void> {
+/**
+ * Ends a consumer as the server does, at a chosen moment. consumer_timeout.slow.test.ts has a real timeout.
+ *
+ * @param meanwhile runs before the client learns of it
+ */
+async function cancel(channel: Channel, meanwhile?: () => Promise<unknown>): Promise<void> {
   const [consumer] = Reflect.get(channel, "consumers") as Map<string, (message: null) => void>;
   await channel.cancel(consumer![0]);
+  await meanwhile?.();
   consumer![1](null);
 }
 
@@ -36,6 +41,17 @@ for (const kind of KINDS) {
         assert.match(logs.problems()[0]!, /could not consume from RabbitMQ .*NOT_FOUND/);
       });
     }
+
+    it("does not blame a running message for its queue's deletion", async () => {
+      const logs = await recordLogs();
+      await using worker = await Worker.start(url, kind, "function");
+      await worker.run("long");
+      await cancel(worker.channels[0]!, () => worker.control.deleteQueue(worker.queue));
+      await waitFor(() => logs.problems().length > 0, { what: "the cause" });
+      assert.match(logs.problems()[0]!, /, which was deleted/);
+      worker.finishLongOnes();
+      await worker.run("after");
+    });
 
     it("outlasts its connection", async () => {
       const logs = await recordLogs();

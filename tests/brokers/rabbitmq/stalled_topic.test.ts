@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { connect } from "amqplib";
 import type { Broker } from "../../../mod.ts";
 import { rabbitmqBroker, type RabbitmqPublishChannel } from "../../../src/brokers/rabbitmq/mod.ts";
+import { rabbitmqTasks } from "../../../src/brokers/rabbitmq/tasks.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { failureCauseOf } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -80,4 +81,29 @@ it("RabbitMQ: a stalled topic fails on the application's own channel, which stay
   await given.stall(broker);
   await given.stall(broker);
   assert.equal(given.counts.channels, 1);
+});
+
+it("RabbitMQ: a task that gets no confirm moves the backend, even if its caller has stopped waiting", async () => {
+  Object.assign(timeouts, { silenceMs: 20, stallMs: 1 });
+  const logs = await recordLogs();
+  const caller = new AbortController();
+  let channels = 0;
+  const tasks = rabbitmqTasks(() => {
+    const isCutOff = ++channels === 1;
+    return Promise.resolve({
+      on() {},
+      assertQueue: () => Promise.resolve(),
+      sendToQueue(_queue, _content, _options, confirmed) {
+        if (isCutOff) caller.abort(new Error("the lease has ended"));
+        else confirmed(null);
+        return true;
+      },
+    });
+  }, "deliveries");
+  const task = { v: 1, deliveryId: "7", claimedBy: "box-1#ab", claimedAt: "1700000000000000" } as const;
+  await assert.rejects(tasks.enqueue(task, { signal: caller.signal }), /the lease has ended/);
+  const isStall = (line: string) => /enqueueing tasks in "deliveries" has made no progress/.test(line);
+  await waitFor(() => logs.problems().some(isStall), { what: "the stall" });
+  await tasks.enqueue(task, { signal: new AbortController().signal });
+  assert.equal(channels, 2);
 });

@@ -303,7 +303,6 @@ describe("RabbitMQ tasks", () => {
     await Promise.all([1, 2, 3].map((n) => tasks.enqueue({ ...message, deliveryId: `${n}` }, notAborted)));
     assert.equal(channels.length, 1);
     await channels[0]!.close();
-    await assert.rejects(tasks.enqueue(message, notAborted), /Channel closed/);
     await tasks.enqueue(message, notAborted);
     assert.deepEqual([channels.length, await bench.waiting()], [2, 4]);
 
