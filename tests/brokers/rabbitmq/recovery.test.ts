@@ -6,6 +6,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { moveClock } from "../../support/monotonic_clock.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { BrokerClock } from "../broker_clock.ts";
 import { KINDS, Worker } from "./worker.ts";
 
 const url = brokerUrl("AMQP_URL");
@@ -62,8 +63,9 @@ for (const kind of KINDS) {
     });
 
     it("stays with an idle queue, and leaves a node that does not count it as a consumer", async () => {
-      Object.assign(timeouts, { pingMs: 200, silenceMs: 10 * HANG_LIMIT_MS, stallMs: HANG_LIMIT_MS });
+      Object.assign(timeouts, { pingMs: HANG_LIMIT_MS, silenceMs: 10 * HANG_LIMIT_MS, stallMs: HANG_LIMIT_MS });
       const logs = await recordLogs();
+      using clock = new BrokerClock();
       await using worker = await Worker.start(url, kind, "function");
       const channel = worker.channels[0]!;
       const prefetch = channel.prefetch.bind(channel);
@@ -71,18 +73,24 @@ for (const kind of KINDS) {
       channel.prefetch = (count) => prefetch(count).finally(() => pings++);
       const idle = async () => {
         const goal = pings + 2;
-        await waitFor(() => pings >= goal || worker.channels.length > 1, { what: "a ping" });
+        await waitFor(() => {
+          clock.advance({ milliseconds: timeouts.pingMs });
+          return pings >= goal || worker.channels.length > 1;
+        }, { what: "a ping" });
+      };
+      const idleForLong = async () => {
+        moveClock(timeouts.stallMs);
+        await idle();
       };
       await idle();
-      moveClock(timeouts.stallMs);
-      await idle();
+      await idleForLong();
+      await idleForLong();
       assert.deepEqual([worker.channels.length, logs.problems()], [1, []]);
 
       await channel.cancel([...Reflect.get(channel, "consumers").keys()][0]);
-      while (worker.channels.length === 1) {
-        moveClock(timeouts.stallMs);
-        await idle();
-      }
+      await idleForLong();
+      await idleForLong();
+      assert.equal(worker.channels.length, 2);
       await worker.run("after");
       assert.match(logs.problems()[0]!, /consuming queue .* has made no progress .* so trying another/);
     });

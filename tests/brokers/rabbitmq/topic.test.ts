@@ -27,6 +27,8 @@ class Fixture implements BrokerFixture {
 
   async connection(): Promise<ChannelModel> {
     const connection = await connect(this.#url, this.#options);
+    // A recovering model throws the errors that nobody listens for, and a channel has no way to that model.
+    if ("recovery" in this.#options) connection.on("error", () => {});
     this.#connections.push(connection);
     return connection;
   }
