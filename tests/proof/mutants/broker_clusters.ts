@@ -2,6 +2,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const STALLED = "tests/brokers/rabbitmq/stalled_topic.test.ts";
 const STALL_WATCH = "tests/core/publishing/stall_watch.test.ts";
+const RECOVERY = "tests/brokers/rabbitmq/recovery.test.ts";
 
 /** Mutants of the code that gets past a silent or cut-off node of a broker's cluster. */
 export const brokerClusterMutants: readonly Mutant[] = [
@@ -29,11 +30,15 @@ export const brokerClusterMutants: readonly Mutant[] = [
     ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],
   ]),
   ...mutantsOf("src/brokers/rabbitmq/broker.ts", STALLED, [
-    ["RabbitMQ: a stalled topic is reported", "this.#stalledTopics.checkWaiting(topic)", "false", "no confirms"],
-    ["RabbitMQ: a confirm ends a stall", "this.#stalledTopics.onConfirmed(topic);", "", "no confirms"],
+    ["RabbitMQ: a stalled publisher moves", "stalls.onUnconfirmed(sent)", "false", "no confirms"],
+    ["RabbitMQ: a confirm ends a stall", "this.#watch.onProgress(work);", "", "no confirms"],
   ]),
-  ...mutantsOf("src/brokers/rabbitmq/stalled_topics.ts", STALLED, [
-    ["RabbitMQ: a stall is logged once", "state.isLogged = true;", "", "no confirms"],
-    ["RabbitMQ: a late confirm is no stall", "now - state.since < timeouts.silenceMs", "false", "no confirms"],
+  ...mutantsOf("src/brokers/rabbitmq/tasks.ts", STALLED, [
+    ["RabbitMQ: a stalled task backend moves", " || sender.hasEnded", "", "moves the backend"],
+    ["RabbitMQ: a long task holds up no other", "mayOverlap: true", "mayOverlap: false", "works beside", RECOVERY],
+  ]),
+  ...mutantsOf("src/brokers/rabbitmq/node_probe.ts", RECOVERY, [
+    ["RabbitMQ: a stalled consumer moves", ".consumerCount === 0", ".consumerCount < 0", "idle queue"],
+    ["RabbitMQ: an idle consumer stays", ".consumerCount === 0", ".consumerCount >= 0", "idle queue"],
   ]),
 ];

@@ -80,7 +80,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
     ["setup: a RabbitMQ queue serves one exchange", "`${queue} of ${exchange}`", "queue", "binds and takes nothing"],
   ]),
   ...mutantsOf("src/brokers/rabbitmq/subscription.ts", RABBITMQ, [
-    ["claims: a foreign message is refused", "!this.#options.sources.has(source)", "false", "upgraded first"],
+    ["claims: a foreign message is refused", "sources.has(source)", "true", "upgraded first"],
     ["claims: a foreign message ends a claim", "{ ifUnused: false }", "{ ifUnused: true }", "upgraded first"],
     ["claims: a refusal leaves no claim", 'causeOf(error) === "misconfigured"', "false", "leaves no claim"],
     ["claims: a refusal keeps earlier claims", "{ ifUnused: true }", "{ ifUnused: false }", "leaves no claim"],
