@@ -3,7 +3,7 @@ import { jetstream } from "@nats-io/jetstream";
 import { connect as connectNats, headers } from "@nats-io/transport-node";
 import { connect as connectRabbitmq } from "amqplib";
 import { natsBroker } from "../../src/brokers/nats/mod.ts";
-import { declareQueue } from "../../src/brokers/rabbitmq/amqplib.ts";
+import { declareQueue } from "../../src/brokers/rabbitmq/queues.ts";
 import { rabbitmqBroker } from "../../src/brokers/rabbitmq/mod.ts";
 import type { Broker, OutgoingMessage } from "../../src/messaging/broker.ts";
 import { logger } from "../../src/util/log.ts";
@@ -31,7 +31,7 @@ export async function openRabbitmq(url: string): Promise<RabbitmqTransport> {
   const exchange = `bench-${crypto.randomUUID()}`;
   const queue = `${exchange}.bench.fired`;
   await channel.assertExchange(exchange, "topic", { durable: true });
-  await declareQueue(channel, queue, "quorum", logger(["bench"]));
+  await declareQueue(channel, queue, logger(["bench"]));
   await channel.bindQueue(queue, exchange, "#");
   return {
     exchange,
