@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { logger } from "../../util/log.ts";
 import { rejectUnknownOptions, requireInteger, requireName } from "../../util/validation.ts";
 import { BrokerUnavailable, TopicUnavailable } from "../../errors.ts";
 import { beforeSending, withFailureCause } from "../../util/failure_policy.ts";
@@ -6,19 +7,26 @@ import type { Broker, OutgoingMessage, SendOptions } from "../../messaging/broke
 import { needsRepair, tooLarge } from "../shared/errors.ts";
 import { LossGuard, type LossOptions } from "../shared/loss_guard.ts";
 import { unlessAborted } from "../shared/unless_aborted.ts";
-import { causeOf, isOutOfMemory } from "./causes.ts";
+import { causeOf, isFromReplica, isOutOfMemory } from "./causes.ts";
 import { callWithTimeout, describeRedisError, type RedisClient, underlyingError } from "./client.ts";
+import { locateStream, type StreamLocation } from "./cluster.ts";
 import { DurabilityCheck } from "./durability.ts";
-import { DurableWriter, NotDurable } from "./durable_writer.ts";
+import { DurableWriter, NotDurable, resolveWait } from "./durable_writer.ts";
 import {
+  askNextSentinel,
   checkPrivateMembers,
+  isCluster,
   reconnect,
   refreshSlots,
   resumeConnecting,
   sentinelAdvice,
+  usesSentinel,
   watchAttempts,
 } from "./ioredis.ts";
+import { SentinelWatch } from "./sentinel_watch.ts";
 import { StreamWriter, type WriterContext } from "./stream_writer.ts";
+
+const log = logger(["publishing"]);
 
 /** Options of {@linkcode redisBroker}. */
 export interface RedisBrokerOptions extends LossOptions {
@@ -40,7 +48,8 @@ export interface RedisBrokerOptions extends LossOptions {
   /**
    * Confirms a message only once `replicas` replicas have it (`WAIT`), even while none is connected. With `fsync`, the
    * primary and those replicas must have it on disk (`WAITAOF`; Redis 7.2 with `appendonly yes`). Taking over 5 seconds
-   * is an outage. Not for a cluster client. Default: one replica while any is connected, except on Redis Cluster.
+   * is an outage. Default: one replica while any is connected. With Sentinel, always one; on Redis Cluster, one unless
+   * the cluster has declared them all failed.
    */
   readonly wait?: { readonly replicas?: number; readonly fsync?: boolean };
 }
@@ -62,9 +71,9 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * A message is confirmed once the server has it, and one of its replicas if it has any. Publishing waits, without using
  * attempts, while the server has neither an append-only file nor a replica, or may evict streams.
  *
- * @param client a client with a single connection that reconnects automatically, or a cluster client. Do not share it:
- * waiting for a replica blocks it, and the broker forces it to reconnect when the server is silent or has become a
- * replica
+ * @param client a client with a single connection that reconnects automatically, or an ioredis `Cluster`. Do not
+ * share it: waiting for a replica blocks it, and the broker forces it to reconnect when the server is silent, has
+ * become a replica, or may have been replaced by Sentinel
  * @throws {TypeError | RangeError} for an unknown option, or one of the wrong type or out of range
  *
  * @example
@@ -96,8 +105,21 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
   requireInteger(maxMessageBytes, 1, Number.MAX_SAFE_INTEGER, "maxMessageBytes of a Redis broker");
   checkPrivateMembers(client);
   const guard = new LossGuard(name, options, "publish to Redis");
-  const writer = new DurableWriter(client, options.wait, guard);
-  const context: WriterContext = { client, durability: new DurabilityCheck(client, guard), writer, maxLength };
+  const wait = options.wait === undefined ? undefined : resolveWait(options.wait);
+  const writers = new WeakMap<RedisClient, DurableWriter>();
+  const context: WriterContext = {
+    client,
+    durability: new DurabilityCheck(guard),
+    locate: isCluster(client) && (wait || !guard.acceptsLoss) ? locateStream : undefined,
+    writerOf(server) {
+      if (!writers.has(server)) writers.set(server, new DurableWriter(server, wait, guard));
+      return writers.get(server)!;
+    },
+    maxLength,
+  };
+  const sentinelWatch = usesSentinel(client)
+    ? new SentinelWatch({ broker: name, log, work: "publishing", replicas: wait?.replicas || 1 })
+    : undefined;
   const streams = new Map<string, StreamWriter>();
   watchAttempts(client);
   /**
@@ -114,10 +136,10 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
       }
       const stream = prefix + topic;
       if (!streams.has(stream)) streams.set(stream, new StreamWriter(stream, context));
-      const add = () =>
+      const add = ({ server, key }: StreamLocation) =>
         signal.aborted
           ? Promise.reject(signal.reason)
-          : callWithTimeout(client, "XADD", stream, "*", ...fieldsOf(message));
+          : callWithTimeout(server, "XADD", key, "*", ...fieldsOf(message));
       const connecting = connected ??= ping(client);
       const writing = connecting.then(() => streams.get(stream)!.write(add));
       // Make the next send test the connection, even if this caller has stopped waiting for the result.
@@ -127,7 +149,10 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
       try {
         const whyFull = await unlessAborted(writing, signal);
         if (whyFull !== null) throw new TopicUnavailable(name, topic, whyFull);
+        sentinelWatch?.onProgress();
       } catch (error) {
+        // A primary that is cut off fails in many ways: a wait, a refusal, or a stream that its consumers have left.
+        void sentinelWatch?.probe([client]).then((mustLeave) => mustLeave && askNextSentinel(client));
         if (signal.aborted) throw signal.reason;
         if (error instanceof BrokerUnavailable) throw error;
         if (error instanceof NotDurable) throw needsRepair(name, "readOnly", error.message);
@@ -145,11 +170,11 @@ export function redisBroker(client: RedisClient, options: RedisBrokerOptions = {
           );
         }
         // A cluster slot that is down or moving, or a stream that has run out of ids.
-        if (/\bTRYAGAIN\b|Hash slot not served|exhausted the last possible ID/.test(reason)) {
+        const isMoving = context.locate !== undefined && /\b(MOVED|ASK) \d+ /.test(reason);
+        if (isMoving || /\bTRYAGAIN\b|Hash slot not served|exhausted the last possible ID/.test(reason)) {
           throw new TopicUnavailable(name, topic, `the stream "${stream}" rejects writes (${reason})`);
         }
-        // After a failover, the connection stays on the former primary.
-        if (/\bREADONLY\b/.test(reason)) reconnect(client);
+        if (isFromReplica(error)) reconnect(client);
         // Omit the client's error, which contains the command and thus the payload.
         const found = `the message was not confirmed (${reason})`;
         if (isOutOfMemory(error)) {

@@ -1,60 +1,75 @@
 import type { LossGuard, LossRisk } from "../shared/loss_guard.ts";
 import { isDenied } from "./causes.ts";
 import { callWithTimeout, describeRedisError, type RedisClient, textOf } from "./client.ts";
-import { WAIT_TIMEOUT_MS } from "./durable_writer.ts";
-import { isCluster, PUBLISHER_SCRIPT } from "./ioredis.ts";
+import { hasLiveReplica } from "./cluster.ts";
+import { fieldOf, isWorking, onlineReplicas } from "./info.ts";
+import { isSingleConnection, usesSentinel } from "./ioredis.ts";
 
-// A cluster client sends INFO to any node, but a script to the primary that has its key.
-const INFO_OF_KEY = `${PUBLISHER_SCRIPT}
-return redis.call("INFO")`;
+/** Every Sentinel subscribes to this channel on the servers that it monitors. */
+const SENTINEL_CHANNEL = "__sentinel__:hello";
+
+const UNKNOWN_CLUSTER_CLIENT: LossRisk = {
+  reason: "it is a Redis Cluster, where this client cannot wait for a replica",
+  remedy: "pass an ioredis Cluster itself, without a wrapper",
+  harmless: "if the service is durable in its own way",
+};
 
 /** Reads from `INFO` whether a server keeps what it confirms. */
 export class DurabilityCheck {
-  readonly #client: RedisClient;
   readonly #guard: LossGuard;
-  #isCluster: boolean;
 
-  constructor(client: RedisClient, guard: LossGuard) {
-    this.#client = client;
+  constructor(guard: LossGuard) {
     this.#guard = guard;
-    this.#isCluster = isCluster(client);
   }
 
   /**
-   * Checks the server that has the stream.
+   * Checks the server that has a stream.
    *
-   * @returns whether it has a replica that writes can wait for
+   * @returns whether writes must wait for a replica
    * @throws {BrokerUnavailable} if it can lose messages
    */
-  async run(stream: string): Promise<boolean> {
+  async run(server: RedisClient): Promise<boolean> {
     if (this.#guard.acceptsLoss) return false;
-    const info = await this.#readInfo(stream);
+    const reply = await this.#ask(server, "INFO");
+    if (reply === undefined) return usesSentinel(server);
+    const info = textOf(reply);
+    const isClustered = fieldOf(info, "cluster_enabled") === "1";
+    if (isClustered && !isSingleConnection(server)) this.#guard.refuse(UNKNOWN_CLUSTER_CLIENT);
     // A former primary rejects the write, which makes the broker look for the new one.
-    if (info === undefined || fieldOf(info, "role") === "slave") return false;
-    const replicas = info.match(/^slave\d+:.*\bstate=online\b.*/gm) ?? [];
+    if (fieldOf(info, "role") === "slave") return usesSentinel(server);
+    const replicas = onlineReplicas(info);
     this.#guard.refuse(this.#evictionRisk(info) ?? (replicas.some(isWorking) ? undefined : this.#restartRisk(info)));
-    // A replica that lags is waited for too, because it may be cut off from this primary and about to replace it. A
-    // cluster client would send WAIT to any node.
-    return replicas.length > 0 && !this.#isCluster;
+    if (isClustered) return await this.#canBeReplacedInCluster(server, info);
+    // A replica that lags is waited for too, because it may be cut off from this primary and about to replace it. Once
+    // the primary has dropped its replicas, only a Sentinel shows that there may be any.
+    return replicas.length > 0 || await this.#hasSentinel(server, info);
   }
 
-  async #readInfo(stream: string): Promise<string | undefined> {
-    const isRouted = this.#isCluster;
-    let info: string;
+  /** A replica need not be connected to replace its primary, but it cannot do so while it is still getting its copy. */
+  async #canBeReplacedInCluster(server: RedisClient, info: string): Promise<boolean> {
+    const isAnyOnline = onlineReplicas(info).length > 0;
+    if (!isAnyOnline && fieldOf(info, "slave0") !== undefined) return false;
+    const nodes = await this.#ask(server, "CLUSTER", "NODES");
+    return nodes === undefined ? isAnyOnline : hasLiveReplica(textOf(nodes));
+  }
+
+  /** The server is asked too, because a wrapper or proxy hides that Sentinel has chosen it. */
+  async #hasSentinel(server: RedisClient, info: string): Promise<boolean> {
+    if (usesSentinel(server)) return true;
+    if (Number(fieldOf(info, "pubsub_channels") ?? 0) === 0) return false;
+    const channels = await this.#ask(server, "PUBSUB", "CHANNELS", SENTINEL_CHANNEL);
+    return Array.isArray(channels) && channels.length > 0;
+  }
+
+  /** Returns undefined if the command is denied. */
+  async #ask(server: RedisClient, command: string, ...args: string[]): Promise<unknown> {
     try {
-      const client = this.#client;
-      const reply = isRouted
-        ? callWithTimeout(client, "EVAL", INFO_OF_KEY, "1", stream)
-        : callWithTimeout(client, "INFO");
-      info = textOf(await reply);
+      return await callWithTimeout(server, command, ...args);
     } catch (error) {
       if (!isDenied(error)) throw error;
-      this.#guard.skip("read INFO", describeRedisError(error));
+      this.#guard.skip(`read ${[command, ...args].join(" ")}`, describeRedisError(error));
       return undefined;
     }
-    // A wrapper hides that its client is a cluster's.
-    this.#isCluster ||= fieldOf(info, "cluster_enabled") === "1";
-    return this.#isCluster === isRouted ? info : await this.#readInfo(stream);
   }
 
   /** The `volatile` policies evict only keys with an expiry, which streams do not get. */
@@ -81,13 +96,4 @@ export class DurabilityCheck {
     if (value === undefined) this.#guard.skip(`read ${name}`, "INFO lacks it");
     return value;
   }
-}
-
-/** A frozen replica stays `online` for a minute. Its `lag` is the seconds since it last reported, normally 0 or 1. */
-function isWorking(replica: string): boolean {
-  return Number(/\blag=(\d+)/.exec(replica)?.[1] ?? 0) * 1000 < WAIT_TIMEOUT_MS;
-}
-
-function fieldOf(info: string, name: string): string | undefined {
-  return new RegExp(`^${name}:(.*)`, "m").exec(info)?.[1];
 }

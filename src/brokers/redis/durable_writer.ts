@@ -2,7 +2,6 @@ import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import type { LossGuard } from "../shared/loss_guard.ts";
 import { isDenied } from "./causes.ts";
 import { callWithTimeout, describeRedisError, type RedisClient, textOf } from "./client.ts";
-import { isCluster } from "./ioredis.ts";
 
 /** Long enough for `appendfsync everysec`, and shorter than the reply timeout. */
 export const WAIT_TIMEOUT_MS = 5000;
@@ -14,12 +13,12 @@ export class NotDurable extends Error {
   }
 }
 
-const REPLICA_REMEDY = "repair the replicas, or remove a stuck one that is not required";
+const REPLICA_REMEDY = "repair or add a replica, or remove a stuck one that is not required";
 
 /** The option `wait` of `redisBroker`. */
-interface RequiredWait {
-  readonly replicas?: number;
-  readonly fsync?: boolean;
+export interface RequiredWait {
+  readonly replicas: number;
+  readonly fsync: boolean;
 }
 
 /**
@@ -29,30 +28,29 @@ interface RequiredWait {
 export class DurableWriter {
   readonly #client: RedisClient;
   readonly #guard: LossGuard;
-  readonly #required: Required<RequiredWait> | undefined;
-  #queued: { readonly send: () => void; readonly hasReplica: boolean }[] = [];
+  readonly #required: RequiredWait | undefined;
+  #queued: { readonly send: () => void; readonly needsReplica: boolean }[] = [];
   #lastGroup: Promise<void> = Promise.resolve();
   /** Whether the last group's writes are still not durable. */
   #isBehind = false;
 
-  /** @throws {TypeError | RangeError} if `required` is invalid, or the client cannot provide it */
   constructor(client: RedisClient, required: RequiredWait | undefined, guard: LossGuard) {
     this.#client = client;
     this.#guard = guard;
-    this.#required = required === undefined ? undefined : resolveWait(client, required);
+    this.#required = required;
   }
 
   /**
    * Calls `send`, which must not throw synchronously, in call order. Resolves when its write is durable.
    *
-   * @param hasReplica whether to wait for one replica, even if none is required
+   * @param needsReplica whether to wait for one replica, even if none is required
    */
-  write(send: () => Promise<unknown>, hasReplica: boolean): Promise<unknown> {
+  write(send: () => Promise<unknown>, needsReplica: boolean): Promise<unknown> {
     if (this.#queued.length === 0) {
-      if (!hasReplica && !this.#required) return send();
+      if (!needsReplica && !this.#required) return send();
       this.#lastGroup = this.#lastGroup.catch(() => {}).then(() => this.#sendGroup());
     }
-    const written = new Promise((resolve) => this.#queued.push({ send: () => resolve(send()), hasReplica }));
+    const written = new Promise((resolve) => this.#queued.push({ send: () => resolve(send()), needsReplica }));
     return Promise.all([written, this.#lastGroup]);
   }
 
@@ -76,7 +74,7 @@ export class DurableWriter {
   /** Waits until the connection's writes so far are as durable as the queued ones must be. */
   async #wait(): Promise<void> {
     const { replicas = 0, fsync = false } = this.#required ?? {};
-    const wanted = Math.max(replicas, this.#queued.some(({ hasReplica }) => hasReplica) ? 1 : 0);
+    const wanted = Math.max(replicas, this.#queued.some(({ needsReplica }) => needsReplica) ? 1 : 0);
     this.#isBehind = true;
     await Promise.all([fsync && this.#waitForDisks(replicas), this.#waitForReplicas(wanted)]);
     this.#isBehind = false;
@@ -117,15 +115,13 @@ export class DurableWriter {
   }
 }
 
-function resolveWait(client: RedisClient, wait: RequiredWait): Required<RequiredWait> {
+/** @throws {TypeError | RangeError} if `wait` is invalid */
+export function resolveWait(wait: Partial<RequiredWait>): RequiredWait {
   const action = "use wait of a Redis broker";
   rejectUnknownOptions(wait, ["replicas", "fsync"], action);
   const { replicas = 0, fsync = false } = wait;
   requireInteger(replicas, 0, 1000, "wait.replicas of a Redis broker");
   if (typeof fsync !== "boolean") throw new TypeError(`Cannot ${action}: fsync must be true or false`);
   if (replicas === 0 && !fsync) throw new RangeError(`Cannot ${action}: set replicas to at least 1, or fsync to true`);
-  if (isCluster(client)) {
-    throw new TypeError(`Cannot ${action}: a cluster client sends WAIT to an arbitrary node; connect to one primary`);
-  }
   return { replicas, fsync };
 }

@@ -19,8 +19,12 @@ interface Ioredis extends Client, EventEmitter {
   readonly options?: {
     readonly enableAutoPipelining?: boolean;
     readonly enableOfflineQueue?: boolean;
+    failoverDetector?: boolean;
+    readonly host?: string;
+    readonly keyPrefix?: string;
+    readonly port?: number;
     readonly retryStrategy?: unknown;
-    readonly sentinels?: unknown;
+    readonly sentinels?: readonly unknown[];
     readonly sentinelCommandTimeout?: number;
   };
   readonly status?: string;
@@ -33,7 +37,12 @@ interface Ioredis extends Client, EventEmitter {
   connect(): Promise<void>;
   /** Only a cluster client has it. */
   refreshSlotsCache?(done: () => void): void;
+  /** A cluster client's nodes for each slot, as `host:port`, with the primary first. */
+  readonly slots: readonly (readonly string[] | undefined)[];
+  /** A cluster client's connections. */
+  nodes(): Ioredis[];
   disconnect(reconnect: boolean): void;
+  duplicate(options: object): unknown;
   pipeline(): { callBuffer(...command: string[]): { exec(): Promise<[[error: Error | null, reply: unknown]]> } };
 }
 
@@ -43,6 +52,40 @@ export const PUBLISHER_SCRIPT = "-- owed publisher";
 /** Whether it is a cluster client. A wrapper around one is not recognised. */
 export function isCluster(client: Client): boolean {
   return (client as Ioredis).isCluster === true;
+}
+
+/** Whether it is certain to send all commands to one server. A wrapper may hide a cluster client. */
+export function isSingleConnection(client: Client): boolean {
+  return (client as Ioredis).isCluster === false;
+}
+
+/** Whether it asks Sentinels for its primary. A wrapper around such a client is not recognised. */
+export function usesSentinel(client: Client): boolean {
+  return Array.isArray((client as Ioredis).options?.sentinels);
+}
+
+/** A cluster client's connection to the node that it takes for a slot's primary, if it has one. */
+export function primaryOfSlot(cluster: Client, slot: number): Client | undefined {
+  const ioredis = cluster as Ioredis;
+  const address = ioredis.slots[slot]?.[0];
+  return ioredis.nodes().find(({ options }) => `${options?.host}:${options?.port}` === address);
+}
+
+/** What the client puts before every key. */
+export function keyPrefixOf(client: Client): string {
+  return (client as Ioredis).options?.keyPrefix ?? "";
+}
+
+/**
+ * A copy of a Sentinel client that skips some Sentinels, and asks those last. Returns undefined for another client, or
+ * if the order would be the same.
+ */
+export function copySkippingSentinels<T extends Client>(client: T, count: number): T | undefined {
+  const ioredis = client as Client as Ioredis;
+  const sentinels = ioredis.options?.sentinels;
+  const first = sentinels ? count % sentinels.length : 0;
+  if (!sentinels || first === 0) return undefined;
+  return ioredis.duplicate({ sentinels: [...sentinels.slice(first), ...sentinels.slice(0, first)] }) as T;
 }
 
 /** Prefers ioredis's `callBuffer`: its `call` replaces bytes that are not UTF-8, which would corrupt a message. */
@@ -170,8 +213,25 @@ export function reconnect(client: Client): void {
   if (typeof options.retryStrategy(1) === "number") ioredis.disconnect(true);
 }
 
+/**
+ * Reconnects through the next Sentinel. ioredis goes round them by itself, except with `failoverDetector`, which puts
+ * the current one first again. A connection without that option is then needed to get past it.
+ */
+export function askNextSentinel(client: Client): void {
+  const ioredis = client as Ioredis;
+  const { options } = ioredis;
+  if (options?.failoverDetector) {
+    options.failoverDetector = false;
+    ioredis.once("ready", () => {
+      options.failoverDetector = true;
+      reconnect(client);
+    });
+  }
+  reconnect(client);
+}
+
 function isPublishing({ name, args }: Command): boolean {
   if (/^xadd$/i.test(name)) return args.includes("content-type");
   if (/^eval$/i.test(name)) return String(args[0]).startsWith(PUBLISHER_SCRIPT);
-  return /^(ping|info|client|wait|waitaof)$/i.test(name);
+  return /^(ping|info|client|cluster|pubsub|wait|waitaof)$/i.test(name);
 }

@@ -1,5 +1,6 @@
 import { ServerState } from "../shared/server_state.ts";
 import type { RedisClient } from "./client.ts";
+import type { StreamLocation } from "./cluster.ts";
 import type { DurabilityCheck } from "./durability.ts";
 import type { DurableWriter } from "./durable_writer.ts";
 import { trimStream } from "./trim.ts";
@@ -8,21 +9,30 @@ import { trimStream } from "./trim.ts";
 export interface WriterContext {
   readonly client: RedisClient;
   readonly durability: DurabilityCheck;
-  readonly writer: DurableWriter;
+  /** Set if writes must bypass the client, and go straight to the stream's server. */
+  readonly locate: ((client: RedisClient, stream: string) => Promise<StreamLocation>) | undefined;
+  /** Returns the same writer for all streams of a server, so that they share its waits. */
+  readonly writerOf: (server: RedisClient) => DurableWriter;
   readonly maxLength: number;
+}
+
+interface Destination extends StreamLocation {
+  readonly writer: DurableWriter;
+  readonly needsReplica: boolean;
 }
 
 /** Writes to one stream, provided that it has room and its server keeps messages. */
 export class StreamWriter {
-  readonly #writer: DurableWriter;
-  readonly #state: ServerState<[hasReplica: boolean, whyFull: string | null]>;
+  readonly #state: ServerState<[Destination, whyFull: string | null]>;
   /** Limits how far a burst can take the stream past `maxLength`. */
   readonly #writesPerTrim: number;
   #writes = 0;
 
-  constructor(stream: string, { client, durability, writer, maxLength }: WriterContext) {
-    this.#writer = writer;
-    this.#state = new ServerState(() => Promise.all([durability.run(stream), trimStream(client, stream, maxLength)]));
+  constructor(stream: string, context: WriterContext) {
+    const { client, maxLength } = context;
+    this.#state = new ServerState(() =>
+      Promise.all([findDestination(stream, context), trimStream(client, stream, maxLength)])
+    );
     this.#writesPerTrim = Math.ceil(maxLength / 10);
   }
 
@@ -31,15 +41,15 @@ export class StreamWriter {
    *
    * @returns null, or else why the stream is full, in which case `add` was not called
    */
-  async write(add: () => Promise<unknown>): Promise<string | null> {
+  async write(add: (location: StreamLocation) => Promise<unknown>): Promise<string | null> {
     if (++this.#writes % this.#writesPerTrim === 0) this.#state.expire();
-    const [hasReplica, whyFull] = await this.#state.get();
+    const [destination, whyFull] = await this.#state.get();
     if (whyFull !== null) {
       this.#state.expire();
       return whyFull;
     }
     try {
-      await this.#writer.write(add, hasReplica);
+      await destination.writer.write(() => add(destination), destination.needsReplica);
     } catch (error) {
       this.#state.expire();
       throw error;
@@ -48,4 +58,10 @@ export class StreamWriter {
     await this.#state.get();
     return null;
   }
+}
+
+async function findDestination(stream: string, context: WriterContext): Promise<Destination> {
+  const { client, durability, locate, writerOf } = context;
+  const { server, key } = locate ? await locate(client, stream) : { server: client, key: stream };
+  return { server, key, writer: writerOf(server), needsReplica: await durability.run(server) };
 }

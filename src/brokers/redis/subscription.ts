@@ -7,7 +7,8 @@ import { describeRedisError, type RedisClient } from "./client.ts";
 import { keepSubscribed, receiveWithRetry, type SubscriptionStatus } from "../shared/retry.ts";
 import { causeOf } from "./causes.ts";
 import { ConsumerGroup, type Entry } from "./consumer_group.ts";
-import { untilPrimaryFound, untilWritable } from "./ioredis.ts";
+import { untilPrimaryFound, untilWritable, usesSentinel } from "./ioredis.ts";
+import { SentinelRotation } from "./sentinel_rotation.ts";
 import type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 
 /**
@@ -73,7 +74,8 @@ export function redisSubscription(
   return {
     name: "redis",
     async run(queues, receive, { concurrency, signal, onReady, onOutage }) {
-      const work = { receive, concurrency, signal };
+      const sentinels = new SentinelRotation();
+      const work = { receive, concurrency, signal, sentinels };
       const consume = (status: SubscriptionStatus) =>
         consumeUntilClosed(connect, queues, prefix, minIdleMs, work, status);
       await keepSubscribed(consume, {
@@ -90,9 +92,10 @@ export function redisSubscription(
 
 interface ConsumeOptions extends Omit<SubscriptionRunOptions, "onReady"> {
   readonly receive: (message: IncomingMessage) => Promise<void>;
+  readonly sentinels: SentinelRotation;
 }
 
-/** Consumes on dedicated connections until the signal aborts or a connection fails. */
+/** Consumes on dedicated connections until the signal aborts, a connection fails, or the primary must be left. */
 async function consumeUntilClosed(
   connect: () => RedisConnection | Promise<RedisConnection>,
   queues: readonly Queue[],
@@ -104,14 +107,14 @@ async function consumeUntilClosed(
   const connections: RedisConnection[] = [];
   let connectionError: unknown;
   const open = async () => {
-    const connection = await connect();
+    const connection = work.sentinels.redirect(await connect());
     // An unhandled error event could crash the process. The next command fails too, but may only time out.
     connection.on?.("error", (error) => connectionError = error);
     connections.push(connection);
     return connection;
   };
-  const failed = new AbortController();
-  const signal = AbortSignal.any([work.signal, failed.signal]);
+  const closed = new AbortController();
+  const signal = AbortSignal.any([work.signal, closed.signal]);
   const worker = workerName(undefined, "consumer ");
   try {
     const commands = await open();
@@ -128,17 +131,19 @@ async function consumeUntilClosed(
     if (signal.aborted) return;
     for (const group of groups) await group.create();
     status.up();
-    const results = await Promise.allSettled(groups.map(async (group) => {
-      try {
-        await new GroupReader(group, minIdleMs / 3, { ...work, signal }).run(status.down);
-      } finally {
-        failed.abort();
-      }
-    }));
+    const readers = groups.map((group) => new GroupReader(group, minIdleMs / 3, { ...work, signal }));
+    const running = readers.map((reader) => reader.run(status.down));
+    if (usesSentinel(commands)) {
+      const takeActivity = () => readers.filter((reader) => reader.takeActivity()).length > 0;
+      void work.sentinels.untilCutOff(connections, takeActivity, signal).then(() => closed.abort());
+    }
+    const results = await Promise.allSettled(running.map((reading) => reading.finally(() => closed.abort())));
     const failure = results.find((result) => result.status === "rejected");
     if (failure) throw failure.reason;
   } catch (error) {
-    throw causeOf(error) === "noReply" && connectionError || error;
+    const failure = causeOf(error) === "noReply" && connectionError || error;
+    if (connections.some(usesSentinel) && !work.signal.aborted) work.sentinels.onFailure(failure);
+    throw failure;
   } finally {
     for (const connection of connections) connection.disconnect();
   }
@@ -155,12 +160,20 @@ class GroupReader {
   /** Aborts when reading stops for any reason, which ends the retries of in-flight messages. */
   readonly #ended = new AbortController();
   readonly #signal: AbortSignal;
+  #wasActive = false;
 
   constructor(group: ConsumerGroup, renewEveryMs: number, work: ConsumeOptions) {
     this.#group = group;
     this.#renewEveryMs = renewEveryMs;
     this.#options = work;
     this.#signal = AbortSignal.any([work.signal, this.#ended.signal]);
+  }
+
+  /** Whether a message has been in flight since the last call. */
+  takeActivity(): boolean {
+    const wasActive = this.#wasActive;
+    this.#wasActive = this.#inFlight.size > 0;
+    return wasActive;
   }
 
   /** Calls `onFailure` as soon as a read fails. Running handlers may delay the rejection for minutes. */
@@ -189,6 +202,7 @@ class GroupReader {
   #start(entry: Entry): void {
     // After a late renewal, XAUTOCLAIM can return a message that this worker is still processing.
     if (this.#inFlight.has(entry.id)) return;
+    this.#wasActive = true;
     this.#held.add(entry.id);
     this.#inFlight.set(entry.id, this.#process(entry).finally(() => this.#inFlight.delete(entry.id)));
   }
