@@ -48,8 +48,8 @@ export interface RedisBrokerOptions extends LossOptions {
   /**
    * Confirms a message only once `replicas` replicas have it (`WAIT`), even while none is connected. With `fsync`, the
    * primary and those replicas must have it on disk (`WAITAOF`; Redis 7.2 with `appendonly yes`). Taking over 5 seconds
-   * is an outage. Default: one replica while any is connected. With Sentinel, always one; on Redis Cluster, one unless
-   * the cluster has declared them all failed.
+   * is an outage. Default: one replica while any is connected. With Sentinel, always one; on Redis Cluster, all
+   * that the cluster has not declared failed.
    */
   readonly wait?: { readonly replicas?: number; readonly fsync?: boolean };
 }

@@ -46,14 +46,14 @@ export function slotOf(key: string): number {
 }
 
 /**
- * Whether the node that gave this reply to `CLUSTER NODES` has a replica that could replace it. Only a majority can
+ * Counts the replicas that could replace the node that gave this reply to `CLUSTER NODES`. Only a majority can
  * flag a node as `fail`, so a primary that is cut off goes on listing its replicas.
  */
-export function hasLiveReplica(clusterNodes: string): boolean {
+export function countLiveReplicas(clusterNodes: string): number {
   const nodes = clusterNodes.trim().split("\n").map((line) => {
     const [id, , flags = "", primary] = line.split(" ");
     return { id, flags: flags.split(","), primary };
   });
   const myself = nodes.find(({ flags }) => flags.includes("myself"));
-  return nodes.some(({ flags, primary }) => primary === myself?.id && !flags.includes("fail"));
+  return nodes.filter(({ flags, primary }) => primary === myself?.id && !flags.includes("fail")).length;
 }

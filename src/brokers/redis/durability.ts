@@ -1,7 +1,7 @@
 import type { LossGuard, LossRisk } from "../shared/loss_guard.ts";
 import { isDenied } from "./causes.ts";
 import { callWithTimeout, describeRedisError, type RedisClient, textOf } from "./client.ts";
-import { hasLiveReplica } from "./cluster.ts";
+import { countLiveReplicas } from "./cluster.ts";
 import { fieldOf, isWorking, onlineReplicas } from "./info.ts";
 import { isSingleConnection, usesSentinel } from "./ioredis.ts";
 
@@ -25,32 +25,36 @@ export class DurabilityCheck {
   /**
    * Checks the server that has a stream.
    *
-   * @returns whether writes must wait for a replica
+   * @returns how many replicas writes must wait for
    * @throws {BrokerUnavailable} if it can lose messages
    */
-  async run(server: RedisClient): Promise<boolean> {
-    if (this.#guard.acceptsLoss) return false;
+  async run(server: RedisClient): Promise<number> {
+    if (this.#guard.acceptsLoss) return 0;
     const reply = await this.#ask(server, "INFO");
-    if (reply === undefined) return usesSentinel(server);
+    if (reply === undefined) return usesSentinel(server) ? 1 : 0;
     const info = textOf(reply);
     const isClustered = fieldOf(info, "cluster_enabled") === "1";
     if (isClustered && !isSingleConnection(server)) this.#guard.refuse(UNKNOWN_CLUSTER_CLIENT);
     // A former primary rejects the write, which makes the broker look for the new one.
-    if (fieldOf(info, "role") === "slave") return usesSentinel(server);
+    if (fieldOf(info, "role") === "slave") return usesSentinel(server) ? 1 : 0;
     const replicas = onlineReplicas(info);
     this.#guard.refuse(this.#evictionRisk(info) ?? (replicas.some(isWorking) ? undefined : this.#restartRisk(info)));
-    if (isClustered) return await this.#canBeReplacedInCluster(server, info);
+    if (isClustered) return await this.#countSuccessors(server, info);
     // A replica that lags is waited for too, because it may be cut off from this primary and about to replace it. Once
     // the primary has dropped its replicas, only a Sentinel shows that there may be any.
-    return replicas.length > 0 || await this.#hasSentinel(server, info);
+    return replicas.length > 0 || await this.#hasSentinel(server, info) ? 1 : 0;
   }
 
-  /** A replica need not be connected to replace its primary, but it cannot do so while it is still getting its copy. */
-  async #canBeReplacedInCluster(server: RedisClient, info: string): Promise<boolean> {
-    const isAnyOnline = onlineReplicas(info).length > 0;
-    if (!isAnyOnline && fieldOf(info, "slave0") !== undefined) return false;
+  /**
+   * A cluster may promote any replica, even one that is not connected, and its others may be cut off with the primary.
+   * Only a replica that is still getting its copy cannot take over.
+   */
+  async #countSuccessors(server: RedisClient, info: string): Promise<number> {
+    const online = onlineReplicas(info).length;
     const nodes = await this.#ask(server, "CLUSTER", "NODES");
-    return nodes === undefined ? isAnyOnline : hasLiveReplica(textOf(nodes));
+    if (nodes === undefined) return online;
+    const copying = (info.match(/^slave\d+:/gm)?.length ?? 0) - online;
+    return Math.max(0, countLiveReplicas(textOf(nodes)) - copying);
   }
 
   /** The server is asked too, because a wrapper or proxy hides that Sentinel has chosen it. */

@@ -29,7 +29,7 @@ export class DurableWriter {
   readonly #client: RedisClient;
   readonly #guard: LossGuard;
   readonly #required: RequiredWait | undefined;
-  #queued: { readonly send: () => void; readonly needsReplica: boolean }[] = [];
+  #queued: { readonly send: () => void; readonly replicas: number }[] = [];
   #lastGroup: Promise<void> = Promise.resolve();
   /** Whether the last group's writes are still not durable. */
   #isBehind = false;
@@ -43,14 +43,14 @@ export class DurableWriter {
   /**
    * Calls `send`, which must not throw synchronously, in call order. Resolves when its write is durable.
    *
-   * @param needsReplica whether to wait for one replica, even if none is required
+   * @param replicas how many replicas to wait for, even if fewer are required
    */
-  write(send: () => Promise<unknown>, needsReplica: boolean): Promise<unknown> {
+  write(send: () => Promise<unknown>, replicas: number): Promise<unknown> {
     if (this.#queued.length === 0) {
-      if (!needsReplica && !this.#required) return send();
+      if (replicas === 0 && !this.#required) return send();
       this.#lastGroup = this.#lastGroup.catch(() => {}).then(() => this.#sendGroup());
     }
-    const written = new Promise((resolve) => this.#queued.push({ send: () => resolve(send()), needsReplica }));
+    const written = new Promise((resolve) => this.#queued.push({ send: () => resolve(send()), replicas }));
     return Promise.all([written, this.#lastGroup]);
   }
 
@@ -74,7 +74,7 @@ export class DurableWriter {
   /** Waits until the connection's writes so far are as durable as the queued ones must be. */
   async #wait(): Promise<void> {
     const { replicas = 0, fsync = false } = this.#required ?? {};
-    const wanted = Math.max(replicas, this.#queued.some(({ needsReplica }) => needsReplica) ? 1 : 0);
+    const wanted = this.#queued.reduce((most, write) => Math.max(most, write.replicas), replicas);
     this.#isBehind = true;
     await Promise.all([fsync && this.#waitForDisks(replicas), this.#waitForReplicas(wanted)]);
     this.#isBehind = false;

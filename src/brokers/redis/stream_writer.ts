@@ -18,7 +18,8 @@ export interface WriterContext {
 
 interface Destination extends StreamLocation {
   readonly writer: DurableWriter;
-  readonly needsReplica: boolean;
+  /** How many replicas must have each message. */
+  readonly replicas: number;
 }
 
 /** Writes to one stream, provided that it has room and its server keeps messages. */
@@ -49,7 +50,7 @@ export class StreamWriter {
       return whyFull;
     }
     try {
-      await destination.writer.write(() => add(destination), destination.needsReplica);
+      await destination.writer.write(() => add(destination), destination.replicas);
     } catch (error) {
       this.#state.expire();
       throw error;
@@ -63,5 +64,5 @@ export class StreamWriter {
 async function findDestination(stream: string, context: WriterContext): Promise<Destination> {
   const { client, durability, locate, writerOf } = context;
   const { server, key } = locate ? await locate(client, stream) : { server: client, key: stream };
-  return { server, key, writer: writerOf(server), needsReplica: await durability.run(server) };
+  return { server, key, writer: writerOf(server), replicas: await durability.run(server) };
 }

@@ -38,6 +38,18 @@ it("wait confirms only what a replica acknowledged on the same connection", asyn
   await rejected;
 });
 
+it("leaves a primary that became a replica after a failed wait", async () => {
+  await using server = await startRedis(DEBIAN);
+  await using promoted = await startRedis(DEBIAN);
+  const client = server.connect();
+  const broker = redisBroker(client, { wait: { replicas: 1 } });
+  await assert.rejects(send(broker, message(0)), /0 of 1 replicas acknowledged/);
+  const id = await client.client("ID");
+  await server.client.call("REPLICAOF", "127.0.0.1", promoted.port);
+  await assert.rejects(send(broker, message(0)), /cannot be used with replica instances|READONLY/);
+  await waitFor(async () => await client.client("ID") !== id, { what: "a new connection" });
+});
+
 it("wait with fsync confirms only with an append-only file", { skip: !REDIS_8 }, async () => {
   await using server = await startRedis(REDIS_8!);
   const broker = redisBroker(server.client, { wait: { fsync: true } });
@@ -70,8 +82,6 @@ it("rejects a wait that guarantees nothing", () => {
   for (const wait of [{}, { replicas: -1 }, { fsync: "yes" }, { replica: 1 }, true, null]) {
     assert.throws(() => redisBroker(client, { wait: wait as never }), /Cannot .*wait/);
   }
-  const cluster = { ...client, isCluster: true };
-  assert.throws(() => redisBroker(cluster, { wait: { replicas: 1 } }), /cluster client/);
 });
 
 for (const [name, program] of [["the chosen Redis", REDIS], ["Redis 8", REDIS_8]]) {

@@ -71,7 +71,6 @@ export const redisSentinel: ClusterKind = {
 /** Three primaries and three replicas, each on its own host. */
 export const redisCluster: ClusterKind = {
   name: "Redis Cluster",
-  losesUnreplicated: true,
   async start({ network = SINGLE_MACHINE } = {}): Promise<Cluster> {
     await using cleanup = new AsyncDisposableStack();
     const folder = clusterFolder(cleanup);

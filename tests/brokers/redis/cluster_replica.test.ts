@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { Cluster, type ClusterOptions } from "ioredis";
+import { countLiveReplicas, slotOf } from "../../../src/brokers/redis/cluster.ts";
+import { redisBroker } from "../../../src/brokers/redis/mod.ts";
+import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
+import { freePort } from "../../support/free_port.ts";
+import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { message, send } from "../suite.ts";
+import { STREAM } from "./full_suite.ts";
+import { DEBIAN, startRedis } from "./server.ts";
+
+// A wait for a replica can take its whole 5 seconds, and a stall must not turn it into a missing reply.
+timeouts.redisReplyMs = HANG_LIMIT_MS;
+
+async function startNode(cleanup: AsyncDisposableStack) {
+  const busPort = await freePort();
+  const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${busPort}`];
+  // No node is declared failed during a test.
+  const timing = ["--cluster-node-timeout", "600000", "--repl-diskless-sync-delay", "0"];
+  return { ...cleanup.use(await startRedis(DEBIAN, "--cluster-enabled", "yes", ...address, ...timing)), busPort };
+}
+
+type Node = Awaited<ReturnType<typeof startNode>>;
+
+/** Starts the primary's `nth` replica. */
+async function addReplica(cleanup: AsyncDisposableStack, { client, port, busPort }: Node, nth: number): Promise<Node> {
+  const replica = await startNode(cleanup);
+  await replica.client.call("CLUSTER", "MEET", "127.0.0.1", port, busPort);
+  const id = await client.cluster("MYID");
+  await waitFor(() => replica.client.cluster("REPLICATE", id).catch(() => false), { what: "the nodes to meet" });
+  await waitFor(async () => {
+    const listed = String(await client.cluster("NODES")).match(/slave/g)?.length;
+    return listed === nth && await client.wait(nth, 100) === nth;
+  }, { what: "the replica" });
+  return replica;
+}
+
+/** Starts one primary with all slots, and its replica. */
+async function startShard(cleanup: AsyncDisposableStack) {
+  const primary = await startNode(cleanup);
+  await primary.client.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
+  const replica = await addReplica(cleanup, primary, 1);
+  await waitFor(async () => /cluster_state:ok/.test(await primary.client.cluster("INFO")), { what: "the cluster" });
+  const connect = (options: ClusterOptions = {}) => {
+    const client = new Cluster([{ host: "127.0.0.1", port: primary.port }], options as object).on("error", () => {});
+    return cleanup.adopt(client, () => client.disconnect());
+  };
+  return { primary, replica, connect };
+}
+
+describe("a primary of Redis Cluster", () => {
+  it("confirms what its replica has, under the key that the client's options give", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { replica, connect } = await startShard(cleanup);
+    await replica.client.readonly();
+    const clients = {
+      "": connect({ lazyConnect: true }),
+      "a:": connect({ keyPrefix: "a:", enableAutoPipelining: true, scaleReads: "slave" }),
+      "{b}": connect({ redisOptions: { keyPrefix: "{b}" } }),
+    };
+    for (const [prefix, client] of Object.entries(clients)) {
+      await send(redisBroker(client), message(1), message(2));
+      assert.equal(await replica.client.xlen(prefix + STREAM), 2);
+    }
+    const conflicting = connect({ keyPrefix: "a:", redisOptions: { keyPrefix: "b:" } });
+    await assert.rejects(send(redisBroker(conflicting), message(1)), /keyPrefix differ; set only one/);
+  });
+
+  it("confirms nothing without a replica that the cluster has not declared failed", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { primary, replica, connect } = await startShard(cleanup);
+    await addReplica(cleanup, primary, 2);
+    replica.signal("SIGKILL");
+    await waitFor(async () => /connected_slaves:1/.test(await primary.client.info()), { what: "the replica to leave" });
+    const brokers = [
+      redisBroker(connect()),
+      redisBroker(connect(), { acceptLoss: true, wait: { replicas: 2 } }),
+      redisBroker(primary.connect()),
+    ];
+    await Promise.all(brokers.map((broker) => assert.rejects(send(broker, message(1)), /1 of 2 replicas ack/)));
+    await send(redisBroker(connect(), { acceptLoss: true }), message(2));
+  });
+
+  it("is refused through a wrapper, unless loss is accepted", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { primary, connect } = await startShard(cleanup);
+    const client = connect();
+    const wrapper = { call: client.call.bind(client) };
+    await assert.rejects(send(redisBroker(wrapper), message(1)), /cannot wait for a replica; pass an ioredis Cluster/);
+    await send(redisBroker(wrapper, { acceptLoss: true }), message(2));
+    assert.equal(await primary.client.xlen(STREAM), 1);
+  });
+
+  it("waits for its own replicas, until the majority has declared them failed", () => {
+    const listing = (flags: string) =>
+      `a 127.0.0.1:1@11 myself,master - 0 0 1 connected 0-99
+b 127.0.0.1:2@12 ${flags} a 0 0 1 disconnected
+c 127.0.0.1:3@13 master - 0 0 2 connected 100-16383
+d 127.0.0.1:4@14 slave c 0 0 2 connected
+e 127.0.0.1:5@15 slave a 0 0 1 connected
+`;
+    assert.deepEqual(["slave", "slave,fail?", "slave,fail"].map(listing).map(countLiveReplicas), [2, 2, 1]);
+  });
+
+  it("puts each key in the slot that owed computes", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { client } = await startNode(cleanup);
+    const keys = [STREAM, "größe.✓", "{a}b", "a{b}{c}", "a{}{b}", "a{{b}}c", "a}{b", "a\n{b\n}"];
+    assert.deepEqual(keys.map(slotOf), await Promise.all(keys.map((key) => client.cluster("KEYSLOT", key))));
+  });
+});
