@@ -50,11 +50,12 @@ export class DurabilityCheck {
    * Only a replica that is still getting its copy cannot take over.
    */
   async #countSuccessors(server: RedisClient, info: string): Promise<number> {
-    const online = onlineReplicas(info).length;
+    const online = onlineReplicas(info);
     const nodes = await this.#ask(server, "CLUSTER", "NODES");
-    if (nodes === undefined) return online;
-    const copying = (info.match(/^slave\d+:/gm)?.length ?? 0) - online;
-    return Math.max(0, countLiveReplicas(textOf(nodes)) - copying);
+    if (nodes === undefined) return online.length;
+    const copying = (info.match(/^slave\d+:/gm)?.length ?? 0) - online.length;
+    // A new replica can connect before the cluster lists it.
+    return Math.max(countLiveReplicas(textOf(nodes)) - copying, online.filter(isWorking).length);
   }
 
   /** The server is asked too, because a wrapper or proxy hides that Sentinel has chosen it. */

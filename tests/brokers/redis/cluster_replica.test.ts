@@ -30,7 +30,7 @@ async function addReplica(cleanup: AsyncDisposableStack, { client, port, busPort
   const id = await client.cluster("MYID");
   await waitFor(() => replica.client.cluster("REPLICATE", id).catch(() => false), { what: "the nodes to meet" });
   await waitFor(async () => {
-    const listed = String(await client.cluster("NODES")).match(/slave/g)?.length;
+    const listed = String(await client.cluster("NODES")).split(`slave ${id}`).length - 1;
     return listed === nth && await client.wait(nth, 100) === nth;
   }, { what: "the replica" });
   return replica;
@@ -80,6 +80,21 @@ describe("a primary of Redis Cluster", () => {
     ];
     await Promise.all(brokers.map((broker) => assert.rejects(send(broker, message(1)), /1 of 2 replicas ack/)));
     await send(redisBroker(connect(), { acceptLoss: true }), message(2));
+  });
+
+  it("waits for a connected replica that the cluster does not list yet", async () => {
+    await using cleanup = new AsyncDisposableStack();
+    const { primary } = await startShard(cleanup);
+    const unaware = {
+      isCluster: false,
+      async call(command: string, ...args: string[]) {
+        const reply = await primary.client.call(command, ...args);
+        return command === "CLUSTER" ? String(reply).replace(/.* slave .*\n/, "") : reply;
+      },
+    };
+    await primary.client.config("RESETSTAT");
+    await send(redisBroker(unaware), message(1));
+    assert.match(await primary.client.info("commandstats"), /cmdstat_wait:calls=1,/);
   });
 
   it("is refused through a wrapper, unless loss is accepted", async () => {
