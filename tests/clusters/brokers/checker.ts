@@ -5,9 +5,7 @@ import { keyOf } from "./event.ts";
 
 /** The losses that the guide puts down to the cluster itself. */
 export interface Allowances {
-  /** The events that the broker may lack. */
-  readonly unreplicated?: ReadonlySet<number>;
-  /** How many further events may be missing from the replica that is read, by the test or by the consumer. */
+  /** How many events may be missing from the replica that is read, by the test or by the consumer. */
   readonly divergence: number;
 }
 
@@ -15,7 +13,7 @@ export interface Allowances {
 export async function checkGuarantees(
   application: Application,
   cluster: Cluster,
-  { unreplicated, divergence }: Allowances,
+  { divergence }: Allowances,
 ): Promise<void> {
   const fired = Array.from({ length: application.fired }, (_, index) => index + 1);
   assert.deepEqual(
@@ -26,7 +24,7 @@ export async function checkGuarantees(
   await cluster.untilHealthy(application.topic);
   const copies = (await cluster.read(application.topic)).map((body): number => JSON.parse(body).payload.n);
   const stored = new Set(copies);
-  const lost = fired.filter((n) => !stored.has(n) && !unreplicated?.has(n));
+  const lost = fired.filter((n) => !stored.has(n));
   assert.ok(lost.length <= divergence, `the broker lacks the confirmed events ${lost}`);
   for (const numbers of Map.groupBy(stored, keyOf).values()) {
     assert.deepEqual(numbers, numbers.toSorted((a, b) => a - b), "the broker has a key's events out of order");

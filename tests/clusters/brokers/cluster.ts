@@ -46,8 +46,6 @@ export interface ClusterKind {
   inListedOrder?(example: string): string;
   /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
   readonly clientOutageLog?: RegExp;
-  /** Whether the guide warns that a crash of the leader loses the messages that it had not replicated. */
-  readonly losesUnreplicated?: boolean;
 }
 
 /** A folder for a cluster's files, removed after the servers that are added to the stack later. */

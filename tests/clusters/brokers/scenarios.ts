@@ -126,15 +126,11 @@ export async function runScenario(
   running.startFiring();
   await running.untilProgress();
 
-  const unreplicated = new Set<number>();
   let hasLostMajority = false;
   async function crash(how: "kill" | "freeze", ...hosts: Host[]): Promise<void> {
-    const published = await running.published();
     await cluster.untilHealthy(running.topic);
     await Promise.all(hosts.flatMap(({ servers }) => servers).map((server) => server[how]()));
     hasLostMajority ||= hosts.length > 1;
-    if (!kind.losesUnreplicated || !hosts.includes(leader)) return;
-    for (let n = 1; n <= running.fired + 1; n++) if (!published.has(n)) unreplicated.add(n);
   }
   await play({ kind, cluster, running, late, leader, listed, crash });
 
@@ -143,7 +139,7 @@ export async function runScenario(
   await Promise.all([running.finishPublishing(), late.finishPublishing()]);
   const divergence = hasLostMajority ? await cluster.divergence?.() ?? 0 : 0;
   if (cluster.divergence) assert.match(running.logOf("consumer"), /can skip messages .* upgrade the servers/);
-  await checkGuarantees(running, cluster, { unreplicated, divergence });
+  await checkGuarantees(running, cluster, { divergence });
   await checkGuarantees(late, cluster, { divergence });
 }
 

@@ -29,6 +29,13 @@ export const brokerClusterMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/redis/subscription.ts", "tests/clusters/brokers/redis_sentinel.slow.test.ts", [
     ["Sentinel: a consumer waits for the search", "await untilPrimaryFound(connection, signal);", "", "a lost host"],
   ]),
+  ...mutantsOf("src/brokers/redis/ioredis.ts", "tests/brokers/redis/cut_off_sentinel.test.ts", [
+    ["Sentinel: a consumer asks another", "count % sentinels.length", "0", "closes all its clients"],
+    ["Sentinel: failoverDetector is got past", "if (options?.failoverDetector)", "if (false)", "left by a publisher"],
+  ]),
+  ...mutantsOf("src/brokers/redis/broker.ts", "tests/brokers/redis/cut_off_sentinel.test.ts", [
+    ["Sentinel: a publisher asks another", "mustLeave && askNextSentinel(client)", "mustLeave", "left by a publisher"],
+  ]),
   ...mutantsOf("src/brokers/rabbitmq/broker.ts", STALLED, [
     ["RabbitMQ: a stalled publisher moves", "stalls.onUnconfirmed(sent)", "false", "no confirms"],
     ["RabbitMQ: a confirm ends a stall", "this.#watch.onProgress(work);", "", "no confirms"],

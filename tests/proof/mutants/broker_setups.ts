@@ -1,6 +1,8 @@
 import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const REDIS = "tests/brokers/redis/lossy_setup.test.ts";
+const SENTINEL = "tests/brokers/redis/cut_off_sentinel.test.ts";
+const SHARD = "tests/brokers/redis/cluster_replica.test.ts";
 const TRIM = "tests/brokers/redis/full.test.ts";
 const NATS = "tests/brokers/nats/lossy_setup.test.ts";
 const NATS_CLUSTER = "tests/clusters/brokers/nats_replicas.slow.test.ts";
@@ -19,17 +21,21 @@ export const brokerSetupMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/redis/durability.ts", REDIS, [
     ["setup: Redis needs a file or a replica", '"aof_enabled") !== "0"', '"aof_enabled") !== "2"', "replica is gone"],
     ["setup: Redis may not evict", "this.#evictionRisk(info) ?? ", "", "can evict"],
-    ["setup: Redis's replica is waited for", "replicas.length > 0 &&", "false &&", "what the replica has"],
-    ["setup: a frozen replica replaces no file", "* 1000 < WAIT_TIMEOUT_MS", "* 1000 < Infinity", "replica lags"],
+    ["setup: Redis's replica is waited for", "replicas.length > 0 ||", "false ||", "what the replica has"],
     ["setup: a frozen replica is waited for", "replicas.length > 0", "replicas.some(isWorking)", "replica lags"],
-    ["setup: a former primary is not refused", ' || fieldOf(info, "role") === "slave"', "", "former primary"],
+    ["setup: a former primary is not refused", 'fieldOf(info, "role") === "slave"', "false", "former primary"],
+    ["setup: a wrapper's Sentinel is seen", "channels.length > 0", "false", "hides the Sentinels", SENTINEL],
     [
-      "setup: Redis Cluster is asked on the stream's primary",
-      "return this.#isCluster === isRouted ? info : await this.#readInfo(stream);",
-      "return this.#isCluster = false, info;",
-      "the primary that has its stream",
-      "tests/clusters/brokers/redis_full.slow.test.ts",
+      "setup: a cluster's wrapper is refused",
+      "isClustered && !isSingleConnection(server)",
+      "false",
+      "a wrapper",
+      SHARD,
     ],
+    ["setup: a cluster's replicas are counted", "if (isClustered) return", "if (false) return", "declared", SHARD],
+  ]),
+  ...mutantsOf("src/brokers/redis/info.ts", REDIS, [
+    ["setup: a frozen replica replaces no file", "* 1000 < WAIT_TIMEOUT_MS", "* 1000 < Infinity", "replica lags"],
   ]),
   ...mutantsOf("src/brokers/redis/durable_writer.ts", REDIS, [
     ["setup: retries add no copies", "if (this.#isBehind)", "if (false)", "no further copy"],
