@@ -8,7 +8,7 @@ import { freePort } from "../../support/free_port.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { STREAM } from "./full_suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 
 // A wait for a replica can take its whole 5 seconds, and a stall must not turn it into a missing reply.
 timeouts.redisReplyMs = HANG_LIMIT_MS;
@@ -18,7 +18,7 @@ async function startNode(cleanup: AsyncDisposableStack) {
   const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${busPort}`];
   // No node is declared failed during a test.
   const timing = ["--cluster-node-timeout", "600000", "--repl-diskless-sync-delay", "0"];
-  return { ...cleanup.use(await startRedis(DEBIAN, "--cluster-enabled", "yes", ...address, ...timing)), busPort };
+  return { ...cleanup.use(await startRedis(REDIS, "--cluster-enabled", "yes", ...address, ...timing)), busPort };
 }
 
 type Node = Awaited<ReturnType<typeof startNode>>;

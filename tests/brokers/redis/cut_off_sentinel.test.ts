@@ -13,7 +13,7 @@ import { freePort } from "../../support/free_port.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send, worker } from "../suite.ts";
 import { STREAM } from "./full_suite.ts";
-import { DEBIAN, startRedis } from "./server.ts";
+import { REDIS, startRedis } from "./server.ts";
 
 Object.assign(timeouts, { redisReplyMs: HANG_LIMIT_MS, pingMs: 20, stallMs: 0 });
 
@@ -27,7 +27,7 @@ async function startSentinel(cleanup: AsyncDisposableStack, primary: Server): Pr
   const port = await freePort();
   const path = join(primary.folder, "sentinel.conf");
   writeFileSync(path, `bind 127.0.0.1\nport ${port}\nsentinel monitor main 127.0.0.1 ${primary.port} 2\n`);
-  const sentinel = spawn(DEBIAN, [path, "--sentinel"], { cwd: primary.folder, stdio: "ignore" });
+  const sentinel = spawn(REDIS, [path, "--sentinel"], { cwd: primary.folder, stdio: "ignore" });
   const exited = once(sentinel, "exit");
   cleanup.defer(async () => void (sentinel.kill("SIGKILL"), await exited));
   const isMonitored = async () => (await primary.client.pubsub("CHANNELS")).length > 0;
@@ -37,9 +37,9 @@ async function startSentinel(cleanup: AsyncDisposableStack, primary: Server): Pr
 
 /** The two sides of a long partition. The first Sentinel names a former primary, which has dropped its replicas. */
 async function startSides(cleanup: AsyncDisposableStack, ...formerSettings: string[]) {
-  const former = cleanup.use(await startRedis(DEBIAN, ...formerSettings));
-  const current = cleanup.use(await startRedis(DEBIAN, "--repl-diskless-sync-delay", "0"));
-  const replica = cleanup.use(await startRedis(DEBIAN, "--replicaof", "127.0.0.1", `${current.port}`));
+  const former = cleanup.use(await startRedis(REDIS, ...formerSettings));
+  const current = cleanup.use(await startRedis(REDIS, "--repl-diskless-sync-delay", "0"));
+  const replica = cleanup.use(await startRedis(REDIS, "--replicaof", "127.0.0.1", `${current.port}`));
   await waitFor(async () => await current.client.wait(1, 100) === 1, { what: "the replica" });
   const sentinels = [await startSentinel(cleanup, former), await startSentinel(cleanup, current)];
   return { former, current, replica, sentinels };
@@ -56,7 +56,7 @@ function subscribe(open: () => LatestRedis) {
 describe("a former primary that its Sentinel still names", () => {
   it("confirms nothing, even through a wrapper that hides the Sentinels", async () => {
     await using cleanup = new AsyncDisposableStack();
-    const former = cleanup.use(await startRedis(DEBIAN));
+    const former = cleanup.use(await startRedis(REDIS));
     const sentinels = [await startSentinel(cleanup, former)];
     const open = () => closing(cleanup, new LatestRedis({ sentinels, name: "main" }));
     const wrapped = open();

@@ -39,8 +39,8 @@ it("wait confirms only what a replica acknowledged on the same connection", asyn
 });
 
 it("leaves a primary that became a replica after a failed wait", async () => {
-  await using server = await startRedis(DEBIAN);
-  await using promoted = await startRedis(DEBIAN);
+  await using server = await startRedis(REDIS);
+  await using promoted = await startRedis(REDIS);
   const client = server.connect();
   const broker = redisBroker(client, { wait: { replicas: 1 } });
   await assert.rejects(send(broker, message(0)), /0 of 1 replicas acknowledged/);
