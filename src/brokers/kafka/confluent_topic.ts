@@ -1,6 +1,6 @@
 import { systemClock } from "../../util/clock.ts";
 import { hasCode, isUnusableTopicOrGroup, TOPIC_AUTHORIZATION_FAILED, UNKNOWN_TOPIC_OR_PARTITION } from "./errors.ts";
-import type { MemberListener } from "./member.ts";
+import { type MemberListener, NO_LEADER, offlineError } from "./member.ts";
 import type { OffsetLookup } from "./retention.ts";
 
 const CHECK_EVERY_MS = 5000;
@@ -14,7 +14,7 @@ const READ = 3;
 
 /** The methods of Confluent's consumer with which it can be asked about its topic. */
 export interface TopicReader {
-  assignment(): readonly unknown[];
+  assignment(): readonly { readonly partition: number }[];
   committed(
     partitions: { topic: string; partition: number }[],
     timeout: number,
@@ -26,11 +26,16 @@ interface Admin {
   connect(): Promise<void>;
   fetchTopicMetadata(
     options: { topics: string[]; includeAuthorizedOperations: boolean; timeout: number },
-  ): Promise<readonly { readonly authorizedOperations?: readonly number[] }[]>;
+  ): Promise<readonly TopicMetadata[]>;
   fetchTopicOffsets(
     topic: string,
     options: { timeout: number },
   ): Promise<readonly { readonly partition: number; readonly low: string }[]>;
+}
+
+interface TopicMetadata {
+  readonly authorizedOperations?: readonly number[];
+  readonly partitions?: readonly { readonly partitionId: number; readonly leader: number }[];
 }
 
 /** The end of the latest check in this process. Checks take turns, so that together they occupy one thread. */
@@ -61,9 +66,10 @@ export class ConfluentTopic implements OffsetLookup {
   }
 
   /**
-   * Reports an outage while the topic is missing or forbidden, or the group is forbidden or out of reach. The client at
-   * most logs those. Resolves after the signal aborts, and rejects if the consumer must be replaced. The consumer must
-   * stay connected until then.
+   * Reports an outage while the topic is missing or forbidden, a partition is offline, or the group is forbidden or out
+   * of reach. The client at most logs those. The requests also make it leave a node that is cut off from its cluster.
+   * Resolves after the signal aborts, and rejects if the consumer must be replaced. The consumer must stay connected
+   * until then.
    */
   async watch({ onJoined, onOutage }: MemberListener, signal: AbortSignal): Promise<void> {
     let isReported = false;
@@ -75,9 +81,10 @@ export class ConfluentTopic implements OffsetLookup {
       try {
         const check = latestCheck.then(() => signal.aborted ? undefined : this.#requireAccess());
         latestCheck = check.catch(() => {});
-        await check;
-        if (isReported && !signal.aborted) onJoined();
-        isReported = false;
+        const offline = this.#offlineIn(await check);
+        if (offline.length > 0) onOutage(offlineError(this.#topic, offline));
+        else if (isReported && !signal.aborted) onJoined();
+        isReported = offline.length > 0;
         failingSince = undefined;
       } catch (error) {
         const { message, code } = error as { message: string; code?: unknown };
@@ -94,7 +101,16 @@ export class ConfluentTopic implements OffsetLookup {
     }
   }
 
-  async #requireAccess(): Promise<void> {
+  /** The consumer's own partitions that have no leader. */
+  #offlineIn(topic: TopicMetadata | undefined): number[] {
+    return (topic?.partitions ?? [])
+      .filter(({ leader }) => leader === NO_LEADER)
+      .map(({ partitionId }) => partitionId)
+      .filter((id) => this.#consumer.assignment().some(({ partition }) => partition === id));
+  }
+
+  /** Returns the topic's metadata, if it came in time. */
+  async #requireAccess(): Promise<TopicMetadata | undefined> {
     const admin = await this.#connectedAdmin();
     const request = { topics: [this.#topic], includeAuthorizedOperations: true, timeout: CHECK_TIMEOUT_MS };
     const [topic] = await admin.fetchTopicMetadata(request).catch((error) => {
@@ -110,6 +126,7 @@ export class ConfluentTopic implements OffsetLookup {
     // Fails if the user has lost its right to the group, and times out if it never had one. The admin's
     // describeGroups() is no alternative: it crashes the process for a forbidden group.
     await this.#consumer.committed([{ topic: this.#topic, partition: 0 }], CHECK_TIMEOUT_MS);
+    return topic;
   }
 
   /** A dependent admin owns no connection, so it needs no `disconnect()`. */

@@ -4,10 +4,13 @@
  */
 import { fieldText } from "../../messaging/content.ts";
 import type { IncomingMessage, SubscriptionRunOptions } from "../../messaging/subscription.ts";
+import { withFailureCause } from "../../util/failure_policy.ts";
 import { isInstance } from "../../util/realm.ts";
 import { fromKafkaHeaders, ID_HEADER } from "./headers.ts";
 
 export const COMMIT_EVERY_MS = 1000;
+/** The id that Kafka gives as the leader of an offline partition. */
+export const NO_LEADER = -1;
 
 export interface ConsumeOptions extends SubscriptionRunOptions {
   readonly prefix: string;
@@ -31,6 +34,12 @@ export interface MemberListener {
 
 /** A fault in the consumer's settings, which its replacement would have too. It ends the subscription. */
 export class UnusableConsumer extends Error {}
+
+/** The outage of a member that reads on without these partitions. */
+export function offlineError(topic: string, partitions: readonly number[]): Error {
+  const text = `topic "${topic}" has no leader for partition ${partitions.join(", ")}; start a node that has a replica`;
+  return withFailureCause(new Error(text), "readOnly");
+}
 
 /** A record as a client hands it over. A repeated header has an array of values. */
 export interface ReceivedRecord {

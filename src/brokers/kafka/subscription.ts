@@ -1,11 +1,13 @@
+import type { FailureCause } from "../../util/failure_policy.ts";
 import { rejectUnknownOptions, requireName } from "../../util/validation.ts";
 import type { Queue, Subscription } from "../../messaging/subscription.ts";
 import { keepSubscribed, type SubscriptionStatus } from "../shared/retry.ts";
 import { BatchMember, type ConfluentConsumer, type KafkaConsumer } from "./batch_member.ts";
-import { causeOf, describeConsumerError, mayBeNewTopic } from "./errors.ts";
+import { causeOf, describeConsumerError, mayBeNewTopic, rejectionOf } from "./errors.ts";
 import { type ConsumeOptions, type GroupMember, UnusableConsumer } from "./member.ts";
 import { isPlatformaticConsumer, type PlatformaticConsumer } from "./platformatic/consumer.ts";
 import { PlatformaticMember } from "./platformatic/member.ts";
+import { MetadataSource } from "./platformatic/metadata_source.ts";
 
 /**
  * How often a starting consumer is replaced while Kafka may be creating its topic, or a host is silent. The waits in
@@ -121,8 +123,9 @@ async function consumeQueue(
   work: ConsumeOptions,
 ): Promise<void> {
   let isReplacingCrashed = false;
+  const source = new MetadataSource(work.prefix + queue.topic);
   const consume = (status: SubscriptionStatus): Promise<void> =>
-    memberFor(open(queue.name), queue, work).run({
+    memberFor(open(queue.name), queue, work, source).run({
       onJoined(): void {
         isReplacingCrashed = false;
         status.up();
@@ -136,7 +139,7 @@ async function consumeQueue(
     signal: work.signal,
     onReady: work.onReady,
     onOutage: work.onOutage,
-    causeOf,
+    causeOf: causeOfOutage,
     // A consumer that crashes has connected and subscribed, so its setup works, even if it has yet to join its group.
     isTransient: (error, failures) =>
       isReplacingCrashed || (failures <= STARTUP_RETRIES && (mayBeNewTopic(error) || causeOf(error) === "noReply")),
@@ -145,7 +148,13 @@ async function consumeQueue(
   });
 }
 
-function memberFor(consumer: AnyConsumer, queue: Queue, work: ConsumeOptions): GroupMember {
-  if (isPlatformaticConsumer(consumer)) return new PlatformaticMember(consumer, queue, work);
+/** What suspends one topic for a publisher, such as an offline partition, is an outage for that topic's consumer. */
+function causeOfOutage(error: unknown): FailureCause {
+  const cause = causeOf(error);
+  return cause === "unknown" && rejectionOf(error)?.outcome === "deferred" ? "readOnly" : cause;
+}
+
+function memberFor(consumer: AnyConsumer, queue: Queue, work: ConsumeOptions, source: MetadataSource): GroupMember {
+  if (isPlatformaticConsumer(consumer)) return new PlatformaticMember(consumer, queue, work, source);
   return new BatchMember(consumer, queue, work);
 }

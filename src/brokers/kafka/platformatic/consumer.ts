@@ -21,16 +21,46 @@ export interface Consumer extends Omit<PlatformaticConsumer, "consume"> {
   /** The subscribed topics. A topic stays subscribed while a stream reads it, or once it is tracked. */
   readonly topics: { track(topic: string): unknown };
   readonly assignments: readonly { readonly topic: string; readonly partitions: readonly number[] }[] | null;
-  readonly connections: { close(): Promise<void> };
+  readonly coordinatorId: number | null;
+  /** For all requests but fetches. */
+  readonly connections: ConnectionPool;
   /** False while it rejoins its group. */
   isActive(): boolean;
   consume(options: object, callback: (error: unknown, stream?: MessageStream) => void): void;
   joinGroup(): Promise<unknown>;
-  metadata(options: object): Promise<{ readonly topics: ReadonlyMap<string, { readonly partitionsCount: number }> }>;
-  listOffsets(options: object): Promise<Offsets>;
+  metadata(options: object): Promise<{ readonly topics: ReadonlyMap<string, TopicMetadata> }>;
+  fetch(options: { readonly node: number }, callback: Callback<object>): void;
+  listOffsets(options: { readonly partitions?: object }, callback?: Callback<Offsets>): Promise<Offsets>;
   listCommittedOffsets(options: object): Promise<Offsets>;
   on(event: string, listener: (payload: unknown) => void): unknown;
   off(event: string, listener: (payload: unknown) => void): unknown;
+}
+
+type Callback<T> = (error: unknown, result?: T) => void;
+
+export interface TopicMetadata {
+  /** By number. */
+  readonly partitions: readonly { readonly leader: number }[];
+}
+
+export interface Address {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface Connection {
+  /** The last argument is a callback for the reply. */
+  send(apiKey: number, ...rest: unknown[]): void;
+}
+
+interface ConnectionPool {
+  get(node: Address | undefined, callback?: Callback<Connection>): Promise<Connection>;
+  getFirstAvailable(nodes: readonly Address[], callback: Callback<Connection>): unknown;
+  on(
+    event: "connect",
+    listener: (event: { readonly broker: Address; readonly connection: Connection }) => void,
+  ): unknown;
+  close(): Promise<void>;
 }
 
 /** By topic and partition. */

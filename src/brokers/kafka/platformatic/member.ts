@@ -1,17 +1,27 @@
 import type { Queue } from "../../../messaging/subscription.ts";
 import { systemClock } from "../../../util/clock.ts";
 import { completesWithin, untilAborted } from "../../../util/timeout.ts";
-import { type ConsumeOptions, type GroupMember, type MemberListener, UnusableConsumer } from "../member.ts";
+import { timeouts } from "../../shared/timeouts.ts";
+import {
+  type ConsumeOptions,
+  type GroupMember,
+  type MemberListener,
+  NO_LEADER,
+  offlineError,
+  UnusableConsumer,
+} from "../member.ts";
 import { sharedGroupError } from "../shared_group.ts";
 import { Assignment } from "./assignment.ts";
-import type { Consumer, PlatformaticConsumer } from "./consumer.ts";
+import { assignedPartitions, type Consumer, type PlatformaticConsumer, type TopicMetadata } from "./consumer.ts";
 import { rootError } from "./errors.ts";
+import { MetadataRequests } from "./metadata_requests.ts";
+import type { MetadataSource } from "./metadata_source.ts";
+import { skipOfflinePartitions } from "./offline_partitions.ts";
 import { requireReply, Silence } from "./silence.ts";
 
 const RETRY_MS = 1000;
 /** The longest wait to leave the group. A member that has not left keeps its partitions until its session ends. */
 const LEAVE_MS = 5000;
-const METADATA_EVERY_MS = 5000;
 
 /**
  * A consumer of `@platformatic/kafka`, which sends heartbeats and rejoins its group by itself.
@@ -24,16 +34,18 @@ export class PlatformaticMember implements GroupMember {
   readonly #queue: Queue;
   readonly #topic: string;
   readonly #options: ConsumeOptions;
+  readonly #source: MetadataSource;
   /** Aborts, with the error, when the consumer must be replaced. */
   readonly #crashed = new AbortController();
   /** Aborts when the member stops or crashes. */
   readonly #signal: AbortSignal;
 
-  constructor(consumer: PlatformaticConsumer, queue: Queue, options: ConsumeOptions) {
+  constructor(consumer: PlatformaticConsumer, queue: Queue, options: ConsumeOptions, source: MetadataSource) {
     this.#consumer = consumer as unknown as Consumer;
     this.#queue = queue;
     this.#topic = options.prefix + queue.topic;
     this.#options = options;
+    this.#source = source;
     this.#signal = AbortSignal.any([options.signal, this.#crashed.signal]);
   }
 
@@ -48,15 +60,20 @@ export class PlatformaticMember implements GroupMember {
     });
     // Otherwise the end of each stream would unsubscribe, and the next stream would start a rebalance.
     consumer.topics.track(this.#topic);
+    const requests = new MetadataRequests(consumer);
+    this.#source.steer(consumer);
+    skipOfflinePartitions(consumer, this.#topic);
     try {
-      const partitionCount = await untilAborted(this.#countPartitions(), this.#signal);
-      if (partitionCount === undefined) return;
-      void this.#watchMetadata(partitionCount);
+      const metadata = await untilAborted(this.#loadMetadata(), this.#signal);
+      if (metadata === undefined) return;
+      void this.#watchMetadata(metadata.partitions.length, listener);
+      void this.#source.watch(consumer, requests, this.#signal);
       while (!this.#signal.aborted) await this.#consumeUntilRebalance(listener);
       if (this.#options.signal.aborted) return;
       listener.onCrash();
       throw this.#crashed.signal.reason;
     } catch (error) {
+      if (error instanceof Silence) this.#source.reset();
       throw rootError(error);
     } finally {
       this.#crashed.abort();
@@ -78,25 +95,31 @@ export class PlatformaticMember implements GroupMember {
     }
   }
 
-  /** The client notices neither a frozen host, nor that its topic has gained partitions, which nobody would read. */
-  async #watchMetadata(partitionCount: number): Promise<void> {
+  /** Looks for a frozen host, for offline partitions, and for new ones, which nobody would read. */
+  async #watchMetadata(partitionCount: number, { onJoined, onOutage }: MemberListener): Promise<void> {
     const consumer = this.#consumer;
+    let wasOffline = false;
     while (true) {
-      await systemClock.sleep(METADATA_EVERY_MS, this.#signal);
+      await systemClock.sleep(timeouts.pingMs, this.#signal);
       if (this.#signal.aborted) return;
-      const count = await this.#countPartitions().catch((error) => {
+      const metadata = await this.#loadMetadata().catch((error) => {
         // During a rebalance, the request may wait behind the one to rejoin. The stream reports other errors.
         if (error instanceof Silence && consumer.isActive()) this.#crashed.abort(error);
-        return partitionCount;
       });
-      if (count === partitionCount || !consumer.isActive()) continue;
-      partitionCount = count;
+      if (!metadata || !consumer.isActive()) continue;
+      const { partitions } = metadata;
+      const offline = assignedPartitions(consumer).filter((partition) => partitions[partition]?.leader === NO_LEADER);
+      if (offline.length > 0) onOutage(offlineError(this.#topic, offline));
+      else if (wasOffline) onJoined();
+      wasOffline = offline.length > 0;
+      if (partitions.length === partitionCount) continue;
+      partitionCount = partitions.length;
       await consumer.joinGroup().catch((error) => this.#crashed.abort(error));
     }
   }
 
-  async #countPartitions(): Promise<number> {
-    const { topics } = await requireReply(this.#consumer.metadata({ topics: [this.#topic] }));
-    return topics.get(this.#topic)!.partitionsCount;
+  async #loadMetadata(): Promise<TopicMetadata> {
+    const { topics } = await requireReply(this.#consumer.metadata({ topics: [this.#topic], forceUpdate: true }));
+    return topics.get(this.#topic)!;
   }
 }
