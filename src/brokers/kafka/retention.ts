@@ -5,6 +5,13 @@ const log = logger(["consuming"]);
 /** A transaction's end marker takes one offset. A gap of that size is too common to ask the cluster about. */
 const MARKER_OFFSETS = 1n;
 
+const MISSED = "Kafka deleted offsets {first} to {last} of partition {partition} of {topic} before {group} had read " +
+  "them; raise the topic's retention";
+/** Kafka forgets a stopped group after a week, by default, and then cannot tell it from a new one. */
+const MAYBE_MISSED = "{group} has no offset in partition {partition} of {topic}, and Kafka has deleted the messages " +
+  "up to offset {last}. Unless the group is new, its offsets have expired and it may have missed some; replay those " +
+  "events, and raise offsets.retention.minutes and the topic's retention";
+
 /** How a client asks the cluster for a partition's offsets. */
 export interface OffsetLookup {
   /** The next offset that the group is to read, or undefined if it has committed none. */
@@ -37,14 +44,18 @@ export class RetentionMonitor {
       // Another member may have read the gap while it had the partition.
       const committed = await this.#lookup.committed(partition);
       const unread = expected === undefined || (committed !== undefined && committed > expected) ? committed : expected;
-      if (unread === undefined || unread >= offset) return;
+      const first = unread ?? 0n;
+      if (first >= offset) return;
       const earliest = await this.#lookup.earliest(partition);
-      if (earliest === undefined || earliest <= unread) return;
-      log.error(
-        "Kafka deleted offsets {first} to {last} of partition {partition} of {topic} before {group} had read them; " +
-          "raise the topic's retention",
-        { ...this.#names, partition, first: `${unread}`, last: `${(earliest < offset ? earliest : offset) - 1n}` },
-      );
+      if (earliest === undefined || earliest <= first) return;
+      const gap = {
+        ...this.#names,
+        partition,
+        first: `${first}`,
+        last: `${(earliest < offset ? earliest : offset) - 1n}`,
+      };
+      if (unread === undefined) log.warn(MAYBE_MISSED, gap);
+      else log.error(MISSED, gap);
     } catch {
       // The consumer's own requests report an outage.
     }
