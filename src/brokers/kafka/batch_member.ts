@@ -5,6 +5,8 @@ import { receiveWithRetry } from "../shared/retry.ts";
 import { isConfluent, requireFromBeginning } from "./confluent.ts";
 import { ConfluentLogin } from "./confluent_login.ts";
 import { ConfluentTopic, type TopicReader } from "./confluent_topic.ts";
+import { KafkaJsMembership } from "./kafkajs_membership.ts";
+import { type Fetched, type FetchedRecord, TransactionFilter } from "./kafkajs_transactions.ts";
 import {
   COMMIT_EVERY_MS,
   type ConsumeOptions,
@@ -13,7 +15,6 @@ import {
   toIncomingMessage,
 } from "./member.ts";
 import { RetentionMonitor } from "./retention.ts";
-import { sharedGroupError, subscribedTopics } from "./shared_group.ts";
 
 /** The client throttles these calls to its own `heartbeatInterval`. */
 const HEARTBEAT_EVERY_MS = 1000;
@@ -30,7 +31,7 @@ export interface KafkaConsumer {
   run(config: any): Promise<void>;
   /** Waits for running batches, leaves the group and disconnects. */
   disconnect(): Promise<void>;
-  /** Listens for crashes. */
+  /** Listens for crashes, heartbeats and commits. */
   // deno-lint-ignore no-explicit-any -- typed by the client library
   on(event: any, listener: (event: any) => void): unknown;
 }
@@ -41,22 +42,14 @@ export interface ConfluentConsumer extends Omit<KafkaConsumer, "on"> {
   commitOffsets(offsets: { topic: string; partition: number; offset: string }[]): Promise<void>;
 }
 
-interface Batch {
-  readonly batch: {
-    readonly topic: string;
-    readonly partition: number;
-    readonly messages: readonly Delivered[];
-  };
-  resolveOffset(offset: string): void;
+interface Batch extends Fetched<Delivered> {
   heartbeat(): Promise<void>;
   commitOffsetsIfNecessary(offsets: unknown): Promise<void>;
   isRunning(): boolean;
   isStale(): boolean;
 }
 
-interface Delivered {
-  readonly offset: string;
-  readonly key: Uint8Array | null;
+interface Delivered extends FetchedRecord {
   readonly value: Uint8Array | null;
   readonly headers?: Readonly<Record<string, unknown>>;
 }
@@ -67,6 +60,8 @@ export class BatchMember implements GroupMember {
   readonly #queue: Queue;
   readonly #topic: string;
   readonly #options: ConsumeOptions;
+  /** By partition. They pass all records of Confluent's client, which have no producer. */
+  readonly #filters = new Map<number, TransactionFilter>();
   /** Aborts when a heartbeat fails. Each partition finishes its current message, then the member rejoins. */
   #lost = new AbortController();
 
@@ -79,35 +74,14 @@ export class BatchMember implements GroupMember {
 
   async run(listener: MemberListener): Promise<void> {
     const consumer = this.#consumer;
+    if (!isConfluentConsumer(consumer)) {
+      return await new KafkaJsMembership(consumer, this.#topic).run(this.#runConfig(), listener, this.#options.signal);
+    }
     try {
-      if (isConfluentConsumer(consumer)) await this.#runConfluent(consumer, listener);
-      else await this.#runKafkaJs(consumer, listener);
+      await this.#runConfluent(consumer, listener);
     } finally {
       await consumer.disconnect().catch(() => {});
     }
-  }
-
-  async #runKafkaJs(consumer: KafkaConsumer, { onJoined, onCrash }: MemberListener): Promise<void> {
-    const { promise: crashed, reject } = Promise.withResolvers<never>();
-    // Prevents an unhandled rejection before it is awaited below.
-    crashed.catch(() => {});
-    let hasCrashed = false;
-    consumer.on("consumer.crash", ({ payload }: { payload: { error: unknown } }) => {
-      hasCrashed = true;
-      onCrash();
-      reject(payload.error);
-    });
-    await consumer.connect();
-    await consumer.subscribe({ topic: this.#topic, fromBeginning: true });
-    const started = consumer.run({ ...this.#runConfig(), autoCommit: false });
-    // run() also resolves if the consumer crashed while joining.
-    const running = started.then(async () => {
-      const error = hasCrashed ? undefined : sharedGroupError(this.#topic, await subscribedTopics(consumer));
-      if (error) throw error;
-      if (!hasCrashed) onJoined();
-      await crashed;
-    });
-    await untilAborted(Promise.race([crashed, running]), this.#options.signal);
   }
 
   /** Confluent's client has no events: it logs errors and retries by itself. */
@@ -138,7 +112,9 @@ export class BatchMember implements GroupMember {
   /** Processes one partition's batch in order and commits its offsets. */
   async #processBatch(given: Batch, retention: RetentionMonitor | undefined): Promise<void> {
     const lost = this.#lost;
-    const { topic, partition, messages } = given.batch;
+    const { topic, partition } = given.batch;
+    if (!this.#filters.has(partition)) this.#filters.set(partition, new TransactionFilter());
+    const messages = this.#filters.get(partition)!.committedIn(given);
     let received: string | undefined;
     let committedAt = performance.now();
     const commit = async () => {

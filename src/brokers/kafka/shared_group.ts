@@ -17,14 +17,17 @@ export function sharedGroupError(topic: string, groupTopics: readonly string[]):
   return withFailureCause(new UnusableConsumer(text), "misconfigured");
 }
 
-/** The consumer of `kafkajs`, unless a wrapper hides this method. */
-interface DescribingConsumer {
-  describeGroup?(): Promise<{ readonly members: readonly { readonly memberMetadata: Uint8Array }[] }>;
+interface Group {
+  readonly members: readonly { readonly memberId: string; readonly memberMetadata: Uint8Array }[];
 }
 
-/** The topics that the members of a `kafkajs` consumer's group subscribe to. Empty if the cluster does not say. */
-export async function subscribedTopics(consumer: object): Promise<string[]> {
-  const group = await (consumer as DescribingConsumer).describeGroup?.().catch(() => undefined);
+/** The group of a `kafkajs` consumer. Undefined if the cluster does not say, or a wrapper hides the method. */
+export async function describeGroup(consumer: object): Promise<Group | undefined> {
+  return await (consumer as { describeGroup?(): Promise<Group> }).describeGroup?.().catch(() => undefined);
+}
+
+/** The topics that a group's members subscribe to. */
+export function subscribedTopics(group: Group | undefined): string[] {
   return group?.members.flatMap(({ memberMetadata }) => topicsIn(Buffer.from(memberMetadata))) ?? [];
 }
 
