@@ -3,7 +3,7 @@
  *
  * Kafka lists aborted transactions by their end, and the client takes them to be listed by their start. So it hands over
  * some of their records if transactions overlap. It drops no committed record. It does not pass the list on, but its
- * batches keep the markers that end transactions, and owed lets a record through only once it has seen that marker.
+ * batches keep the markers that end transactions, and owed lets a record through only once it knows the outcome.
  * @module
  */
 import { logger } from "../../util/log.ts";
@@ -39,19 +39,26 @@ export interface Fetched<Record extends FetchedRecord> {
   pause(): () => void;
 }
 
-/** A transaction whose marker lies beyond the fetch in which its record came. */
+/** What is known of one producer's transaction, for its records up to an offset. */
+interface Outcome {
+  readonly until: bigint;
+  readonly isAborted: boolean;
+}
+
+/** A record whose outcome lies beyond the fetch in which it came. */
 interface Search {
   readonly record: FetchedRecord;
-  /** Where the next fetch is to start, and since when, in monotonic milliseconds. */
-  position: bigint;
-  since: number;
+  /** Where the next fetch is to start. */
+  next: FetchedRecord;
 }
 
 /** Filters the batches of one partition. */
 export class TransactionFilter {
   #search: Search | undefined;
-  /** By producer: the marker that the latest search found, and the offset from which it applies. */
-  readonly #found = new Map<string, { readonly from: bigint; readonly marker: FetchedRecord }>();
+  /** By producer: what the latest search found, and the offset from which it applies. */
+  readonly #found = new Map<string | undefined, Outcome & { readonly from: bigint }>();
+  /** The offset that was last searched for, and since when, in monotonic milliseconds. */
+  #waiting = { offset: "", since: 0 };
 
   /** The committed records, up to the first whose outcome is unknown. If there are none, it sets the next fetch. */
   committedIn<Record extends FetchedRecord>(fetched: Fetched<Record>): readonly Record[] {
@@ -63,75 +70,90 @@ export class TransactionFilter {
     });
     if (rawMessages === undefined || fetchedOffset === undefined) return messages;
     const start = BigInt(fetchedOffset);
-    // A rebalance returns to the committed offset.
-    if (this.#search && start <= offsetOf(this.#search.record) && start !== this.#search.position) {
-      this.#search = undefined;
-    }
+    const outcomes = outcomesIn(rawMessages.filter((record) => offsetOf(record) >= start), new Set(messages));
     if (this.#search) {
-      this.#continueSearch(this.#search, fetched, start, rawMessages);
+      this.#continueSearch(this.#search, fetched, start, outcomes.firstByProducer);
       return [];
     }
-    const markers = markersOf(rawMessages);
     const committed: Record[] = [];
     for (const record of messages) {
-      const marker = markers.get(record) ?? this.#foundMarker(record);
-      if (producerOf(record) && !marker) {
+      const outcome = outcomes.byRecord.get(record) ?? this.#foundOutcome(record);
+      if (producerOf(record) && !outcome) {
         if (committed.length > 0) return committed;
-        this.#search = { record, position: start, since: performance.now() };
-        lookFurther(this.#search, fetched);
+        this.#lookFurther(this.#search = { record, next: record }, fetched, start);
         return [];
       }
-      if (marker?.key?.[TYPE_BYTE] !== ABORT) committed.push(record);
+      if (!outcome?.isAborted) committed.push(record);
     }
     if (committed.length === 0) fetched.resolveOffset(messages.at(-1)!.offset);
     return committed;
   }
 
-  #continueSearch(search: Search, fetched: Fetched<FetchedRecord>, start: bigint, all: readonly FetchedRecord[]): void {
-    const [from, producer] = [offsetOf(search.record), producerOf(search.record)!];
-    // If the fetch started elsewhere, the marker may have been passed, so the search begins again.
-    if (start === search.position) {
-      const marker = all.find((one) => one.isControlRecord && producerOf(one) === producer && offsetOf(one) > from);
-      if (!marker) return lookFurther(search, fetched);
-      for (const [other, found] of this.#found) if (offsetOf(found.marker) < from) this.#found.delete(other);
-      this.#found.set(producer, { from, marker });
-    }
+  #continueSearch(
+    search: Search,
+    fetched: Fetched<FetchedRecord>,
+    start: bigint,
+    outcomes: ReadonlyMap<string | undefined, Outcome>,
+  ): void {
+    const [from, next, producer] = [offsetOf(search.record), offsetOf(search.next), producerOf(search.record)];
+    let outcome: Outcome | undefined;
+    if (start === next) {
+      outcome = outcomes.get(producer);
+      if (!outcome) return this.#lookFurther(search, fetched, start);
+    } else if (start > next && producerOf(search.next) === producer) {
+      // The client has dropped that record this time, or another member has handled it. Either way it is not due.
+      outcome = { until: next, isAborted: true };
+    } else this.#pause(fetched);
+    for (const [other, { until }] of this.#found) if (until < from) this.#found.delete(other);
+    if (outcome) this.#found.set(producer, { ...outcome, from });
     this.#search = undefined;
-    fetched.resolveOffset(`${from - 1n}`);
+    // A rebalance can return to an earlier offset, which must not be skipped.
+    fetched.resolveOffset(`${(start < from ? start : from) - 1n}`);
   }
 
-  #foundMarker(record: FetchedRecord): FetchedRecord | undefined {
-    const found = this.#found.get(producerOf(record)!);
-    const offset = offsetOf(record);
-    return found && found.from <= offset && offset < offsetOf(found.marker) ? found.marker : undefined;
+  /** Fetches on from the batch's last record, not after it, because the client hides a batch that has only markers. */
+  #lookFurther(search: Search, fetched: Fetched<FetchedRecord>, start: bigint): void {
+    const { topic, partition, messages } = fetched.batch;
+    search.next = messages.at(-1)!;
+    fetched.resolveOffset(`${offsetOf(search.next) - 1n}`);
+    // Kafka holds a marker back while an earlier record belongs to an open transaction.
+    if (offsetOf(search.next) === start) this.#pause(fetched);
+    const [{ offset }, now] = [search.record, performance.now()];
+    if (this.#waiting.offset !== offset) this.#waiting = { offset, since: now };
+    if (now - this.#waiting.since < timeouts.stallMs) return;
+    this.#waiting.since = now;
+    log.warn(
+      "partition {partition} of {topic} waits for the outcome of the transaction at offset {offset}; unless another " +
+        "transaction is still open, raise maxBytesPerPartition of kafkajs, or use @platformatic/kafka",
+      { topic, partition, offset },
+    );
+  }
+
+  #pause({ pause }: Fetched<FetchedRecord>): void {
+    setTimeout(pause(), RECHECK_MS);
+  }
+
+  #foundOutcome(record: FetchedRecord): Outcome | undefined {
+    const [found, offset] = [this.#found.get(producerOf(record)), offsetOf(record)];
+    return found && found.from <= offset && offset <= found.until ? found : undefined;
   }
 }
 
-/** Fetches on from the batch's last record, not after it, because the client hides a batch that has only markers. */
-function lookFurther(search: Search, { batch, resolveOffset, pause }: Fetched<FetchedRecord>): void {
-  const [last, now] = [offsetOf(batch.messages.at(-1)!), performance.now()];
-  resolveOffset(`${last - 1n}`);
-  if (last > search.position) return void Object.assign(search, { position: last, since: now });
-  // Kafka holds a marker back while an earlier record belongs to an open transaction.
-  setTimeout(pause(), RECHECK_MS);
-  if (now - search.since < timeouts.stallMs) return;
-  search.since = now;
-  log.warn(
-    "partition {partition} of {topic} waits for the outcome of the transaction at offset {offset}; unless another " +
-      "transaction is still open, raise maxBytesPerPartition of kafkajs, or use @platformatic/kafka",
-    { topic: batch.topic, partition: batch.partition, offset: search.record.offset },
-  );
-}
-
-/** The marker that ends each record's transaction, if it is among the records. */
-function markersOf(records: readonly FetchedRecord[]): Map<FetchedRecord, FetchedRecord | undefined> {
-  const nextByProducer = new Map<string | undefined, FetchedRecord>();
-  return new Map(
-    records.toReversed().map((record) => {
-      if (record.isControlRecord && producerOf(record)) nextByProducer.set(producerOf(record), record);
-      return [record, nextByProducer.get(producerOf(record))];
-    }),
-  );
+/** The outcomes that one fetch shows, by a transaction's marker or by a later record that the client has dropped. */
+function outcomesIn(all: readonly FetchedRecord[], handedOver: ReadonlySet<FetchedRecord>): {
+  readonly byRecord: ReadonlyMap<FetchedRecord, Outcome | undefined>;
+  readonly firstByProducer: ReadonlyMap<string | undefined, Outcome>;
+} {
+  const firstByProducer = new Map<string | undefined, Outcome>();
+  const byRecord = new Map<FetchedRecord, Outcome | undefined>();
+  for (const record of all.filter(producerOf).reverse()) {
+    if (handedOver.has(record)) byRecord.set(record, firstByProducer.get(producerOf(record)));
+    else {
+      const isAborted = !record.isControlRecord || record.key?.[TYPE_BYTE] === ABORT;
+      firstByProducer.set(producerOf(record), { until: offsetOf(record), isAborted });
+    }
+  }
+  return { byRecord, firstByProducer };
 }
 
 /** Undefined for a record outside a transaction. */

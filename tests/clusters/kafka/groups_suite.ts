@@ -77,6 +77,35 @@ export function groupsSuite(client: KafkaClient, cluster: () => Promise<Kraft>):
       await expectReceived(range(0, 120), one);
     });
 
+    // Only kafkajs keeps a join waiting for another member's handler, and restarts by itself.
+    if (client.id === "kafkajs") {
+      it("is left for good by a member that stops while it joins", async () => {
+        const kafka = await cluster();
+        await using place = await placeWithTopic(client, kafka);
+        const group = async () =>
+          (await kafka.administer((admin) => admin.describeGroups([groupOf(place)]))).groups[0]!;
+        const [begun, gate] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+        await using one = await worker(place, "search", { receive: () => (begun.resolve(), gate.promise) });
+        const stop = new AbortController();
+        let joining: Promise<void> | undefined;
+        try {
+          await publishNumbers(place, [0]);
+          await begun.promise;
+          const queues = [{ topic: "order.placed", name: "search.order.placed" }];
+          const options = { concurrency: 1, signal: stop.signal, onReady() {} };
+          joining = (await place.subscription()).run(queues, () => assert.fail("a message was handed over"), options);
+          await waitFor(async () => (await group()).members.length === 2, { what: "the other member to join" });
+        } finally {
+          stop.abort();
+          gate.resolve();
+        }
+        await joining;
+        await publishNumbers(place, range(1, 40));
+        await expectReceived(range(0, 40), one);
+        assert.equal((await group()).members.length, 1);
+      });
+    }
+
     it("reads the partitions that are added to its topic, from their start", async () => {
       const kafka = await cluster();
       // Each client notices them when it next refreshes its metadata, by default after up to five minutes.

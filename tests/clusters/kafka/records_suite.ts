@@ -88,8 +88,7 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
     });
 
     // Kafka lists aborted transactions by their end, and kafkajs takes the list to be ordered by their start.
-    const skip = client.id === "kafkajs" && "kafkajs can deliver them";
-    it("are hidden if their transaction aborts after a later one has", { skip }, async () => {
+    it("are hidden if their transaction aborts after a later one has", async () => {
       const kafka = await cluster();
       await using cleanup = new AsyncDisposableStack();
       await using place = await placeWithTopic(client, kafka, { partitions: 1 });
@@ -101,6 +100,41 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
       await publishNumbers(place, [1]);
       await (await begin(2)).commit();
       await using one = await worker(place, "search");
+      await expectReceived([0, 1, 2], one);
+    });
+
+    /** kafkajs then fetches a few records at a time. The other clients filter without the markers. */
+    const smallFetches = { consumer: client.id === "kafkajs" ? { maxBytesPerPartition: 600 } : {} };
+
+    it("are told apart if overlapping transactions each span many fetches", async () => {
+      const kafka = await cluster();
+      await using cleanup = new AsyncDisposableStack();
+      await using place = await placeWithTopic(client, kafka, { partitions: 1 }, smallFetches);
+      const begin = (n: number) => beginTransaction(cleanup, kafka, place, [n]);
+      const add = (transaction: Transaction, n: number) =>
+        transaction.send({ topic: place.topic, messages: [{ value: `${n}` }] });
+      const [outer, committed, inner] = [await begin(-1), await begin(0), await begin(-2)];
+      for (const n of range(1, 20)) await add(committed, n).then(() => add(outer, -3)).then(() => add(inner, -4));
+      await inner.abort();
+      await committed.commit();
+      await outer.abort();
+      await publishNumbers(place, [20]);
+      await using one = await worker(place, "search");
+      await expectReceived(range(0, 21), one);
+      assert.deepEqual(one.bodies, range(0, 21));
+    });
+
+    it("are read if an open transaction holds back the marker of their own", async () => {
+      const kafka = await cluster();
+      await using cleanup = new AsyncDisposableStack();
+      await using place = await placeWithTopic(client, kafka, { partitions: 1 });
+      await publishNumbers(place, [0]);
+      const begin = (...numbers: number[]) => beginTransaction(cleanup, kafka, place, numbers);
+      const [committed, open] = [await begin(1, 2), await begin(-1)];
+      await committed.commit();
+      await using one = await worker(place, "search");
+      await untilCommitted(kafka, place, 1);
+      await open.abort();
       await expectReceived([0, 1, 2], one);
     });
 

@@ -4,10 +4,19 @@ import { roundRobinAssigner } from "@platformatic/kafka";
 import { message, untilSent, worker } from "../../brokers/suite.ts";
 import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { waitForCluster } from "../brokers/cluster.ts";
 import type { KafkaClient, Place } from "./clients.ts";
 import type { Kraft } from "./kraft.ts";
 import { beginTransaction } from "./records_suite.ts";
-import { expectReceived, placeWithTopic, publishNumbers, range, received, untilCommitted } from "./workload.ts";
+import {
+  expectReceived,
+  groupOf,
+  placeWithTopic,
+  publishNumbers,
+  range,
+  received,
+  untilCommitted,
+} from "./workload.ts";
 
 const ONE_PARTITION = { partitions: 1 };
 
@@ -80,13 +89,24 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
 
     if (!isLogged) return;
 
-    it("is not logged for a new group", async () => {
+    it("is a warning if the group's offsets have expired too, but not for a new group that misses nothing", async () => {
       const [kafka, logs] = [await cluster(), await recordLogs()];
       await using place = await placeWithTopic(client, kafka, ONE_PARTITION);
-      await publishNumbers(place, range(0, 8));
+      await publishNumbers(place, range(0, 3));
+      await consume(kafka, place, range(0, 3));
+      assert.deepEqual(logs.problems("consuming"), []);
+      await publishNumbers(place, range(3, 8));
       await deleteBefore(kafka, place, 5);
+      // Expiry deletes the group too.
+      await waitForCluster(
+        "the group's deletion",
+        () => kafka.administer((admin) => admin.deleteGroups([groupOf(place)])),
+      );
       await consume(kafka, place, range(5, 8));
-      assert.deepEqual(reported(logs), []);
+      assert.match(
+        logs.problems("consuming").join("\n"),
+        /^warning: .* has no offset .* up to offset 4\. .*expired.*$/,
+      );
     });
 
     it("is not logged for the gaps of transactions, except for an unread marker that was deleted", async () => {

@@ -1,5 +1,8 @@
 import { platformatic } from "./clients.ts";
 import { sharedKraft } from "./kraft.ts";
+import { offlineSuite } from "./offline_suite.ts";
 import { replicasSuite } from "./replicas_suite.ts";
 
-replicasSuite(platformatic, sharedKraft());
+const cluster = sharedKraft();
+replicasSuite(platformatic, cluster);
+offlineSuite(platformatic, cluster);

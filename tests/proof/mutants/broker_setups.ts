@@ -109,7 +109,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
       "any serializer",
     ],
   ]),
-  ...mutantsOf("src/brokers/kafka/batch_member.ts", GROUPS, [
+  ...mutantsOf("src/brokers/kafka/kafkajs_membership.ts", GROUPS, [
     ["setup: a group of kafkajs reads one topic", "if (error) throw error;", "", "(?<!@platformatic/kafka) is refused"],
   ]),
   ...mutantsOf(
