@@ -59,7 +59,12 @@ export const kafkaMutants: readonly Mutant[] = [
     ["a silent login is no wrong password", "|Request .* timed out", "", "gets no answer"],
   ]),
   ...mutantsOf("src/brokers/kafka/retention.ts", SINGLE_NODE, [
-    ["messages that Kafka deleted are logged", "unread >= offset", "true", "passes a stopped consumer"],
-    ["a gap in the offsets is no deletion", " || earliest <= unread", "", "the gaps of transactions"],
+    ["messages that Kafka deleted are logged", "first >= offset", "true", "passes a stopped consumer"],
+    ["a gap in the offsets is no deletion", " || earliest <= first", "", "the gaps of transactions"],
+    ["expired offsets hide no deletion", "unread ?? 0n", "unread ?? offset", "have expired too"],
+  ]),
+  ...mutantsOf("src/brokers/kafka/kafkajs_transactions.ts", "tests/brokers/kafka/transactions.test.ts", [
+    ["kafkajs's aborted records are dropped", "if (!outcome?.isAborted) ", "", "exactly the committed"],
+    ["a record waits for its outcome", "producerOf(record) && !outcome", "false", "no aborted record passes"],
   ]),
 ];
