@@ -98,6 +98,7 @@ for (const client of [platformatic, kafkajs, confluent]) {
           await publishNumbers(publisher, [1]);
           await expectReceived([0, 1], one);
           await untilCommitted(2n);
+          if (client === platformatic) assert.deepEqual(await membersOf(majority, place), members);
           assert.ok(!watched.outages.includes("unknown cause"), logs.everything);
         } finally {
           network.heal();

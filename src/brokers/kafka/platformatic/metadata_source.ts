@@ -29,7 +29,7 @@ export class MetadataSource {
     // If the metadata lacks its coordinator, the client would only reload the metadata, and never look for another.
     pool.get = (node, callback) => {
       if (node || !callback) return get(node, callback);
-      return get(node, (error) => callback(Object.assign(error as Error, { hasStaleMetadata: false })));
+      return get(node, (error) => callback(Object.create(error as Error, { hasStaleMetadata: { value: false } })));
     };
   }
 
