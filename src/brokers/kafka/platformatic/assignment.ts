@@ -11,15 +11,13 @@ import {
   UnusableConsumer,
 } from "../member.ts";
 import { RetentionMonitor } from "../retention.ts";
-import { assignedPartitions, type Consumer, type Message, type MessageStream } from "./consumer.ts";
+import { assignedPartitions, type Consumer, EARLIEST, type Message, type MessageStream } from "./consumer.ts";
 import { PartitionQueues } from "./partition_queues.ts";
 
 /** How much of a partition one fetch returns. The client's default is 50 MB. A larger batch still arrives whole. */
 const FETCH_BYTES = 256 * 1024;
 /** The estimated memory that a message takes besides its bytes. */
 const OVERHEAD_BYTES = 200;
-/** The timestamp that asks for a partition's oldest offset. */
-const EARLIEST = -2n;
 const REJOIN_POLL_MS = 20;
 /** The longest wait for the last commit. Without it, some messages are redelivered. */
 const LAST_COMMIT_MS = 5000;

@@ -3,6 +3,9 @@
  * @module
  */
 
+/** The timestamp that asks for a partition's oldest offset. */
+export const EARLIEST = -2n;
+
 /** The required part of a `Consumer` of `@platformatic/kafka`. Create it without deserializers. */
 export interface PlatformaticConsumer {
   /** Joins the group, and opens a stream of messages. */
@@ -30,7 +33,10 @@ export interface Consumer extends Omit<PlatformaticConsumer, "consume"> {
   joinGroup(): Promise<unknown>;
   metadata(options: object): Promise<{ readonly topics: ReadonlyMap<string, TopicMetadata> }>;
   fetch(options: { readonly node: number }, callback: Callback<object>): void;
-  listOffsets(options: { readonly partitions?: object }, callback?: Callback<Offsets>): Promise<Offsets>;
+  listOffsets(
+    options: { readonly partitions?: object; readonly timestamp?: bigint },
+    callback?: Callback<Offsets>,
+  ): Promise<Offsets>;
   listCommittedOffsets(options: object): Promise<Offsets>;
   on(event: string, listener: (payload: unknown) => void): unknown;
   off(event: string, listener: (payload: unknown) => void): unknown;

@@ -1,5 +1,5 @@
 import { NO_LEADER } from "../member.ts";
-import type { Consumer } from "./consumer.ts";
+import { type Consumer, EARLIEST } from "./consumer.ts";
 
 /** How often a stream looks whether a partition has a leader again. */
 const RECHECK_MS = 500;
@@ -16,7 +16,7 @@ export function skipOfflinePartitions(consumer: Consumer, topic: string): void {
   };
   // A new stream asks where to start without a committed offset. If 0 is deleted, it asks again for that partition.
   consumer.listOffsets = ((options, callback) => {
-    if (options.partitions || !callback) return listOffsets(options, callback);
+    if (options.timestamp !== EARLIEST || options.partitions || !callback) return listOffsets(options, callback);
     consumer.metadata({ topics: [topic] }).then(
       ({ topics }) => callback(null, new Map([[topic, topics.get(topic)!.partitions.map(() => 0n)]])),
       callback,
