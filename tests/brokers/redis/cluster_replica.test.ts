@@ -4,7 +4,6 @@ import { Cluster, type ClusterOptions } from "ioredis";
 import { countLiveReplicas, slotOf } from "../../../src/brokers/redis/cluster.ts";
 import { redisBroker } from "../../../src/brokers/redis/mod.ts";
 import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
-import { freePort } from "../../support/free_port.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { STREAM } from "./full_suite.ts";
@@ -14,19 +13,18 @@ import { REDIS, startRedis } from "./server.ts";
 timeouts.redisReplyMs = HANG_LIMIT_MS;
 
 async function startNode(cleanup: AsyncDisposableStack) {
-  const busPort = await freePort();
-  const address = ["--cluster-announce-ip", "127.0.0.1", "--cluster-port", `${busPort}`];
+  const address = ["--cluster-announce-ip", "127.0.0.1"];
   // No node is declared failed during a test.
   const timing = ["--cluster-node-timeout", "600000", "--repl-diskless-sync-delay", "0"];
-  return { ...cleanup.use(await startRedis(REDIS, "--cluster-enabled", "yes", ...address, ...timing)), busPort };
+  return cleanup.use(await startRedis(REDIS, "--cluster-enabled", "yes", ...address, ...timing));
 }
 
 type Node = Awaited<ReturnType<typeof startNode>>;
 
 /** Starts the primary's `nth` replica. */
-async function addReplica(cleanup: AsyncDisposableStack, { client, port, busPort }: Node, nth: number): Promise<Node> {
+async function addReplica(cleanup: AsyncDisposableStack, { client, port }: Node, nth: number): Promise<Node> {
   const replica = await startNode(cleanup);
-  await replica.client.call("CLUSTER", "MEET", "127.0.0.1", port, busPort);
+  await replica.client.call("CLUSTER", "MEET", "127.0.0.1", port);
   const id = await client.cluster("MYID");
   await waitFor(() => replica.client.cluster("REPLICATE", id).catch(() => false), { what: "the nodes to meet" });
   await waitFor(async () => {
@@ -39,7 +37,7 @@ async function addReplica(cleanup: AsyncDisposableStack, { client, port, busPort
 /** Starts one primary with all slots, and its replica. */
 async function startShard(cleanup: AsyncDisposableStack) {
   const primary = await startNode(cleanup);
-  await primary.client.call("CLUSTER", "ADDSLOTSRANGE", "0", "16383");
+  await primary.client.call("CLUSTER", "ADDSLOTS", ...Array(16_384).keys());
   const replica = await addReplica(cleanup, primary, 1);
   await waitFor(async () => /cluster_state:ok/.test(await primary.client.cluster("INFO")), { what: "the cluster" });
   const connect = (options: ClusterOptions = {}) => {
