@@ -47,7 +47,8 @@ export function slotOf(key: string): number {
 
 /**
  * Counts the replicas that could replace the node that gave this reply to `CLUSTER NODES`. Only a majority can
- * flag a node as `fail`, so a primary that is cut off goes on listing its replicas.
+ * flag a node as `fail`, so a primary that is cut off goes on listing its replicas. `noaddr` means that a new node has
+ * taken the address, and Redis never flags the old one as `fail` after that.
  */
 export function countLiveReplicas(clusterNodes: string): number {
   const nodes = clusterNodes.trim().split("\n").map((line) => {
@@ -55,5 +56,6 @@ export function countLiveReplicas(clusterNodes: string): number {
     return { id, flags: flags.split(","), primary };
   });
   const myself = nodes.find(({ flags }) => flags.includes("myself"));
-  return nodes.filter(({ flags, primary }) => primary === myself?.id && !flags.includes("fail")).length;
+  const replicas = nodes.filter(({ primary }) => primary === myself?.id);
+  return replicas.filter(({ flags }) => !flags.includes("fail") && !flags.includes("noaddr")).length;
 }

@@ -47,7 +47,7 @@ export class DurabilityCheck {
 
   /**
    * A cluster may promote any replica, even one that is not connected, and its others may be cut off with the primary.
-   * Only a replica that is still getting its copy cannot take over.
+   * A replica that is getting a full copy is left out, because it acknowledges nothing until it has that.
    */
   async #countSuccessors(server: RedisClient, info: string): Promise<number> {
     const online = onlineReplicas(info);

@@ -105,7 +105,7 @@ describe("a primary of Redis Cluster", () => {
     assert.equal(await primary.client.xlen(STREAM), 1);
   });
 
-  it("waits for its own replicas, until the majority has declared them failed", () => {
+  it("waits for its own replicas, until the majority has declared them failed or they are replaced", () => {
     const listing = (flags: string) =>
       `a 127.0.0.1:1@11 myself,master - 0 0 1 connected 0-99
 b 127.0.0.1:2@12 ${flags} a 0 0 1 disconnected
@@ -113,7 +113,8 @@ c 127.0.0.1:3@13 master - 0 0 2 connected 100-16383
 d 127.0.0.1:4@14 slave c 0 0 2 connected
 e 127.0.0.1:5@15 slave a 0 0 1 connected
 `;
-    assert.deepEqual(["slave", "slave,fail?", "slave,fail"].map(listing).map(countLiveReplicas), [2, 2, 1]);
+    const flags = ["slave", "slave,fail?", "slave,fail", "slave,noaddr"];
+    assert.deepEqual(flags.map(listing).map(countLiveReplicas), [2, 2, 1, 1]);
   });
 
   it("puts each key in the slot that owed computes", async () => {
