@@ -62,8 +62,8 @@ export class DurabilityCheck {
   async #hasSentinel(server: RedisClient, info: string): Promise<boolean> {
     if (usesSentinel(server)) return true;
     if (Number(fieldOf(info, "pubsub_channels") ?? 0) === 0) return false;
-    const channels = await this.#ask(server, "PUBSUB", "CHANNELS", SENTINEL_CHANNEL);
-    return Array.isArray(channels) && channels.length > 0;
+    const reply = await this.#ask(server, "PUBSUB", "NUMSUB", SENTINEL_CHANNEL);
+    return Array.isArray(reply) && Number(reply[1]) > 0;
   }
 
   /** Returns undefined if the command is denied. */

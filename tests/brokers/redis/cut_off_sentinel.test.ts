@@ -117,6 +117,13 @@ describe("a former primary that its Sentinel still names", () => {
   });
 });
 
+it("a single Redis whose other clients subscribe to channels needs no replica", async () => {
+  await using server = await startRedis(REDIS);
+  await server.connect().subscribe("chat");
+  await send(redisBroker(server.client), message(1));
+  assert.equal(await server.client.xlen(STREAM), 1);
+});
+
 it("an idle consumer stays with a Sentinel's primary that has a replica, and logs nothing", async () => {
   await using cleanup = new AsyncDisposableStack();
   const logs = await recordLogs();

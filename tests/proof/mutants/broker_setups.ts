@@ -24,7 +24,7 @@ export const brokerSetupMutants: readonly Mutant[] = [
     ["setup: Redis's replica is waited for", "replicas.length > 0 ||", "false ||", "what the replica has"],
     ["setup: a frozen replica is waited for", "replicas.length > 0", "replicas.some(isWorking)", "replica lags"],
     ["setup: a former primary is not refused", 'fieldOf(info, "role") === "slave"', "false", "former primary"],
-    ["setup: a wrapper's Sentinel is seen", "channels.length > 0", "false", "hides the Sentinels", SENTINEL],
+    ["setup: a wrapper's Sentinel is seen", "Number(reply[1]) > 0", "false", "hides the Sentinels", SENTINEL],
     [
       "setup: a cluster's wrapper is refused",
       "isClustered && !isSingleConnection(server)",
