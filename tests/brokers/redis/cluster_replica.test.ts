@@ -7,7 +7,7 @@ import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send } from "../suite.ts";
 import { STREAM } from "./full_suite.ts";
-import { REDIS, startRedis } from "./server.ts";
+import { REDIS, startRedis, untilReplicasFollow } from "./server.ts";
 
 // A wait for a replica can take its whole 5 seconds, and a stall must not turn it into a missing reply.
 timeouts.redisReplyMs = HANG_LIMIT_MS;
@@ -27,10 +27,9 @@ async function addReplica(cleanup: AsyncDisposableStack, { client, port }: Node,
   await replica.client.call("CLUSTER", "MEET", "127.0.0.1", port);
   const id = await client.cluster("MYID");
   await waitFor(() => replica.client.cluster("REPLICATE", id).catch(() => false), { what: "the nodes to meet" });
-  await waitFor(async () => {
-    const listed = String(await client.cluster("NODES")).split(`slave ${id}`).length - 1;
-    return listed === nth && await client.wait(nth, 100) === nth;
-  }, { what: "the replica" });
+  const countListed = async () => String(await client.cluster("NODES")).split(`slave ${id}`).length - 1;
+  await waitFor(async () => await countListed() === nth, { what: "the primary to list the replica" });
+  await untilReplicasFollow(client, nth);
   return replica;
 }
 
@@ -38,8 +37,8 @@ async function addReplica(cleanup: AsyncDisposableStack, { client, port }: Node,
 async function startShard(cleanup: AsyncDisposableStack) {
   const primary = await startNode(cleanup);
   await primary.client.call("CLUSTER", "ADDSLOTS", ...Array(16_384).keys());
-  const replica = await addReplica(cleanup, primary, 1);
   await waitFor(async () => /cluster_state:ok/.test(await primary.client.cluster("INFO")), { what: "the cluster" });
+  const replica = await addReplica(cleanup, primary, 1);
   const connect = (options: ClusterOptions = {}) => {
     const client = new Cluster([{ host: "127.0.0.1", port: primary.port }], options as object).on("error", () => {});
     return cleanup.adopt(client, () => client.disconnect());

@@ -13,7 +13,7 @@ import { freePort } from "../../support/free_port.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { message, send, worker } from "../suite.ts";
 import { STREAM } from "./full_suite.ts";
-import { REDIS, startRedis } from "./server.ts";
+import { REDIS, startRedis, untilReplicasFollow } from "./server.ts";
 
 Object.assign(timeouts, { redisReplyMs: HANG_LIMIT_MS, pingMs: 20, stallMs: 0 });
 
@@ -40,7 +40,7 @@ async function startSides(cleanup: AsyncDisposableStack, ...formerSettings: stri
   const former = cleanup.use(await startRedis(REDIS, ...formerSettings));
   const current = cleanup.use(await startRedis(REDIS, "--repl-diskless-sync-delay", "0"));
   const replica = cleanup.use(await startRedis(REDIS, "--replicaof", "127.0.0.1", `${current.port}`));
-  await waitFor(async () => await current.client.wait(1, 100) === 1, { what: "the replica" });
+  await untilReplicasFollow(current.client, 1);
   const sentinels = [await startSentinel(cleanup, former), await startSentinel(cleanup, current)];
   return { former, current, replica, sentinels };
 }

@@ -7,9 +7,21 @@ import { Redis, type RedisOptions } from "ioredis";
 import { redisSubscription } from "../../../src/brokers/redis/mod.ts";
 import { redisProgram } from "../../support/broker_programs.ts";
 import { freePort, freeRedisClusterPort } from "../../support/free_port.ts";
+import { waitFor } from "../../support/wait_for.ts";
 
 /** The version that the test run has chosen. */
 export const REDIS = redisProgram();
+
+/**
+ * Waits until this many replicas acknowledge a new write. Without a write, `WAIT` also counts one that is still loading
+ * its copy, which on a busy machine can outlast a publisher's wait.
+ */
+export async function untilReplicasFollow(primary: Redis, count: number): Promise<void> {
+  await waitFor(async () => {
+    await primary.incr("follows");
+    return await primary.wait(count, 100) === count;
+  }, { what: "the replicas to follow" });
+}
 
 /** Starts a private server, for a test that changes its settings. Disposal also closes its clients. */
 export async function startRedis(program: string, ...args: string[]) {
