@@ -102,7 +102,7 @@ export function rabbitmqBroker(
   requireInteger(maxMessageBytes, 1, 2 ** 31 - 1, "maxMessageBytes of a RabbitMQ broker");
   if (typeof channel !== "function") checkPrivateMembers(channel);
   const open = typeof channel === "function" ? withConnectionCleanup(channel) : () => Promise.resolve(channel);
-  const stalls = typeof channel === "function" ? new TopicStalls(name) : undefined;
+  const stalls = new TopicStalls(name, { canMove: typeof channel === "function" });
   let sender: Promise<Sender> | undefined;
   return {
     name,
@@ -167,35 +167,41 @@ const STALLED = `${UNCONFIRMED} of this topic; its node or a queue may have lost
 
 type Confirmed = (error?: unknown, returned?: string) => void;
 
-interface Sent {
-  readonly message: OutgoingMessage;
-  /** By `performance.now()`. */
-  readonly at: number;
-}
-
-/** Judges each topic's progress across channels. A quorum queue without a majority neither confirms nor rejects. */
+/**
+ * Judges each topic's progress across channels. A quorum queue without a majority neither confirms nor rejects. A
+ * message's age proves nothing, because it may have waited for a slow link or the end of an alarm.
+ */
 class TopicStalls {
+  /** Whether the channel can be replaced. */
+  readonly canMove: boolean;
   readonly #watch: StallWatch;
-  /** The work of each topic that has had a setback, so that other confirms build no string. */
-  readonly #works = new Map<string, string>();
+  /** The monotonic time of the first check that found each topic waiting, unless it has had a confirm since. */
+  readonly #since = new Map<string, number>();
 
-  constructor(broker: string) {
+  constructor(broker: string, { canMove }: { readonly canMove: boolean }) {
+    this.canMove = canMove;
     this.#watch = new StallWatch(broker, log);
   }
 
   onConfirmed(topic: string): void {
-    const work = this.#works.get(topic);
-    if (work === undefined) return;
-    this.#works.delete(topic);
-    this.#watch.onProgress(work);
+    if (this.#since.delete(topic)) this.#watch.onProgress(workOf(topic));
   }
 
-  /** Returns true if the publisher must leave its node. */
-  onUnconfirmed({ message: { topic }, at }: Sent): boolean {
-    const work = `publishing to topic "${topic}"`;
-    this.#works.set(topic, work);
-    return this.#watch.onSetback(work, { reason: UNCONFIRMED, since: at });
+  /**
+   * Call after an answered ping, with the topics that wait for a confirm. Returns those whose messages must fail. If
+   * there are any, a publisher that can move must leave its node.
+   */
+  check(topics: readonly string[]): string[] {
+    const now = performance.now();
+    const known = topics.filter((topic) => this.#since.has(topic));
+    for (const topic of topics) this.#since.set(topic, this.#since.get(topic) ?? now);
+    if (!this.canMove) return known.filter((topic) => now - this.#since.get(topic)! >= timeouts.stallMs);
+    return topics.some((topic) => this.#watch.onSetback(workOf(topic), { reason: UNCONFIRMED })) ? known : [];
   }
+}
+
+function workOf(topic: string): string {
+  return `publishing to topic "${topic}"`;
 }
 
 /** One channel on which the exchange was declared. */
@@ -206,16 +212,15 @@ class Sender {
   readonly #exchange: string;
   readonly #name: string;
   /** The callbacks of unconfirmed messages, mapped to those messages. */
-  readonly #waiting = new Map<Confirmed, Sent>();
+  readonly #waiting = new Map<Confirmed, OutgoingMessage>();
   readonly #returned = new Map<string, string>();
-  /** Undefined if the channel cannot be replaced. */
-  readonly #stalls: TopicStalls | undefined;
+  readonly #stalls: TopicStalls;
   /** Aborts once every message is confirmed, including those whose callers have stopped waiting. */
   #watching: AbortController | undefined;
   #published = 0;
   #confirms = 0;
 
-  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string, stalls?: TopicStalls) {
+  private constructor(channel: RabbitmqPublishChannel, exchange: string, name: string, stalls: TopicStalls) {
     this.#channel = channel;
     this.#exchange = exchange;
     this.#name = name;
@@ -233,7 +238,7 @@ class Sender {
     open: () => Promise<RabbitmqPublishChannel>,
     exchange: string,
     name: string,
-    stalls: TopicStalls | undefined,
+    stalls: TopicStalls,
   ): Promise<Sender> {
     let channel: RabbitmqPublishChannel | undefined;
     try {
@@ -247,7 +252,7 @@ class Sender {
       return sender;
     } catch (error) {
       if (channel && isBlocked(channel)) throw unavailable(name, "full", BLOCKED);
-      if (channel && stalls && causeOf(error) === "noReply") closeChannel(channel);
+      if (channel && stalls.canMove && causeOf(error) === "noReply") closeChannel(channel);
       const what = `its channel cannot be opened, or its exchange "${exchange}" not be declared`;
       throw unavailable(name, beforeSending(causeOf(error)), what, error);
     }
@@ -266,9 +271,10 @@ class Sender {
     const watching = new AbortController();
     const ping = async (): Promise<void> => {
       const confirms = this.#confirms;
-      // The reply may be queued behind many messages, so a failed ping is ignored if confirms arrived meanwhile.
-      await this.#declareExchange().catch((error) => this.#confirms > confirms || Promise.reject(error));
-      this.#checkProgress();
+      await this.#declareExchange().then(() => this.#checkProgress(), (error) => {
+        // The reply may be queued behind many messages, so a failed ping is ignored if confirms arrived meanwhile.
+        if (this.#confirms === confirms) throw error;
+      });
     };
     keepPinging(ping, watching.signal).catch((error) => {
       this.#stopWatching();
@@ -276,29 +282,22 @@ class Sender {
         for (const confirmed of this.#waiting.keys()) confirmed(unavailable(this.#name, "full", BLOCKED));
       } else {
         this.#end(describeClientError(error), causeOf(error));
-        if (this.#stalls) closeChannel(this.#channel);
+        if (this.#stalls.canMove) closeChannel(this.#channel);
       }
     });
     return watching;
   }
 
   #checkProgress(): void {
-    const stalls = this.#stalls;
-    if (stalls === undefined) return this.#failWaiting(timeouts.stallMs);
-    if (!this.#waiting.values().some((sent) => stalls.onUnconfirmed(sent))) return;
-    this.#failWaiting(timeouts.pingMs);
-    // Later messages may belong to healthy topics, so they are resent on the next channel.
+    const stalled = this.#stalls.check([...new Set(this.#waiting.values().map(({ topic }) => topic))]);
+    for (const [confirmed, { topic }] of this.#waiting) {
+      if (stalled.includes(topic)) confirmed(unavailable(this.#name, "noReply", STALLED));
+    }
+    if (stalled.length === 0 || !this.#stalls.canMove) return;
+    // The messages of other topics are resent on the next channel.
     this.ended ??= new ClosedByOtherMessage(STALLED);
     this.#end(STALLED, "noReply");
     closeChannel(this.#channel);
-  }
-
-  /** Fails the messages that have waited at least this long. */
-  #failWaiting(ms: number): void {
-    const now = performance.now();
-    for (const [confirmed, { at }] of this.#waiting) {
-      if (now - at >= ms) confirmed(unavailable(this.#name, "noReply", STALLED));
-    }
   }
 
   #stopWatching(): void {
@@ -316,7 +315,7 @@ class Sender {
     const confirmed: Confirmed = (error, returned) => error ? reject(error) : resolve(returned);
     const aborted = () => reject(signal.reason);
     signal.addEventListener("abort", aborted);
-    this.#waiting.set(confirmed, { message, at: performance.now() });
+    this.#waiting.set(confirmed, message);
     let returned: string | undefined;
     try {
       const properties = {
@@ -332,7 +331,7 @@ class Sender {
         // RabbitMQ returns an unroutable message just before confirming it, so the entry belongs to this publish.
         // Remove it even if the caller has stopped waiting.
         const reason = this.#takeReturned(id, topic);
-        if (this.ended === undefined && (!error || error.message === NACKED)) this.#stalls?.onConfirmed(topic);
+        if (this.ended === undefined && (!error || error.message === NACKED)) this.#stalls.onConfirmed(topic);
         if (++this.#confirms === this.#published) this.#stopWatching();
         confirmed(error && this.#confirmError(topic, error), reason);
       });
@@ -383,9 +382,9 @@ class Sender {
     const text = `its channel has ended (${reason})`;
     // Resend other messages only if the rejected one is identified. Otherwise it could close each new channel in a
     // loop.
-    const isKnown = this.#waiting.values().some(({ message }) => rejectionOf(message));
+    const isKnown = this.#waiting.values().some(rejectionOf);
     this.ended ??= isKnown ? new ClosedByOtherMessage(text) : unavailable(this.#name, cause, text);
-    for (const [confirmed, { message }] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
+    for (const [confirmed, message] of this.#waiting) confirmed(rejectionOf(message) ?? this.ended);
   }
 }
 

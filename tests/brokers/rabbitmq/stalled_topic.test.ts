@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { connect } from "amqplib";
 import type { Broker } from "../../../mod.ts";
 import { rabbitmqBroker, type RabbitmqPublishChannel } from "../../../src/brokers/rabbitmq/mod.ts";
@@ -10,6 +11,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { moveClock } from "../../support/monotonic_clock.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { BrokerClock } from "../broker_clock.ts";
 import { message, send } from "../suite.ts";
 
 /** Holds back the confirms of chosen topics, as a node without a majority does. tests/clusters has a real one. */
@@ -79,8 +81,64 @@ it("RabbitMQ: a stalled topic fails on the application's own channel, which stay
   await using given = await setUp();
   const broker = rabbitmqBroker(await given.open(), { exchange: given.exchange });
   await given.stall(broker);
-  await given.stall(broker);
+  await assert.rejects(send(broker, message(3, { topic: "stalled" })), /lost the majority/);
+  await send(broker, message(4, { topic: "healthy" }));
   assert.equal(given.counts.channels, 1);
+});
+
+/** Channels whose confirms the test gives, and whose pings it starts. */
+function scripted() {
+  Object.assign(timeouts, { pingMs: 1, silenceMs: 10 * HANG_LIMIT_MS, stallMs: HANG_LIMIT_MS });
+  const clock = new BrokerClock();
+  const published: { topic: string; confirm(): void }[] = [];
+  return {
+    published,
+    open: (): Promise<RabbitmqPublishChannel> =>
+      Promise.resolve({
+        on() {},
+        assertExchange: () => Promise.resolve(),
+        waitForConfirms: () => Promise.resolve(),
+        publish: (_exchange, topic, _body, _options, confirmed) =>
+          published.push({ topic, confirm: () => confirmed(null) }) > 0,
+      }),
+    /** Lets `ms` pass, and answers one ping. The channels use no timer or socket, so one turn settles everything. */
+    async pingAfter(ms: number): Promise<void> {
+      await setImmediate();
+      moveClock(ms);
+      clock.advance({ milliseconds: timeouts.pingMs });
+      await setImmediate();
+    },
+    [Symbol.dispose]: () => clock[Symbol.dispose](),
+  };
+}
+
+for (const source of ["channel", "function"]) {
+  it(`RabbitMQ: with a ${source}, a backlog that is confirmed slowly is no stall`, async () => {
+    const logs = await recordLogs();
+    using given = scripted();
+    const broker = rabbitmqBroker(source === "function" ? given.open : await given.open());
+    const sending = Promise.allSettled([1, 2, 3].map((n) => send(broker, message(n))));
+    for (const index of [0, 1, 2]) {
+      await given.pingAfter(timeouts.stallMs);
+      given.published[index]!.confirm();
+    }
+    assert.deepEqual((await sending).map(({ status }) => status), ["fulfilled", "fulfilled", "fulfilled"]);
+    assert.deepEqual([given.published.length, logs.problems()], [3, []]);
+  });
+}
+
+it("RabbitMQ: a publisher that moves resends a healthy topic's message once", async () => {
+  await recordLogs();
+  using given = scripted();
+  const broker = rabbitmqBroker(given.open);
+  const rejection = assert.rejects(send(broker, message(1, { topic: "stalled" })), /lost the majority/);
+  await given.pingAfter(0);
+  const healthy = send(broker, message(2, { topic: "healthy" }));
+  await given.pingAfter(timeouts.stallMs);
+  await rejection;
+  assert.deepEqual(given.published.map(({ topic }) => topic), ["stalled", "healthy", "healthy"]);
+  given.published[2]!.confirm();
+  await healthy;
 });
 
 it("RabbitMQ: a task that gets no confirm moves the backend, even if its caller has stopped waiting", async () => {

@@ -37,8 +37,9 @@ export const brokerClusterMutants: readonly Mutant[] = [
     ["Sentinel: a publisher asks another", "mustLeave && askNextSentinel(client)", "mustLeave", "left by a publisher"],
   ]),
   ...mutantsOf("src/brokers/rabbitmq/broker.ts", STALLED, [
-    ["RabbitMQ: a stalled publisher moves", "stalls.onUnconfirmed(sent)", "false", "no confirms"],
-    ["RabbitMQ: a confirm ends a stall", "this.#watch.onProgress(work);", "", "no confirms"],
+    ["RabbitMQ: a stalled publisher moves", "? known : []", "? [] : []", "no confirms"],
+    ["RabbitMQ: a move spares healthy topics", "? known : []", "? [...topics] : []", "resends"],
+    ["RabbitMQ: a confirm ends a stall", "this.#watch.onProgress(workOf(topic));", ";", "no confirms"],
   ]),
   ...mutantsOf("src/brokers/rabbitmq/tasks.ts", STALLED, [
     ["RabbitMQ: a stalled task backend moves", " || sender.hasEnded", "", "moves the backend"],
