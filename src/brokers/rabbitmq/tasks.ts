@@ -214,7 +214,7 @@ export interface WorkRabbitmqTasksOptions {
  * @param channel a function that connects and opens a channel. It is called again after a failure, and should then
  * try another node of a cluster first. A channel also works, but the worker ends with its connection, and logs an error
  * @param work runs one task, usually `(message) => deliverTask(outbox, message)`
- * @returns a function that stops consuming and waits for running tasks
+ * @returns a function that stops consuming and waits for running tasks. It leaves the connection open
  * @throws {Error} if the broker is unreachable at startup, or the queue exists with different properties
  *
  * @example
