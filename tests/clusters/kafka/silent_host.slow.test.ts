@@ -54,7 +54,7 @@ const CASES = [[platformatic, "before they start"], [platformatic, "while they w
 ]] as const;
 
 for (const [client, when] of CASES) {
-  it(`the clients of ${client.name} are replaced if their first host falls silent ${when}`, async () => {
+  it(`the clients of ${client.name} get past a first host that falls silent ${when}`, async () => {
     const [kafka, logs] = [await cluster(), await recordLogs()];
     const prefix = `${crypto.randomUUID()}.`;
     await kafka.createTopic(`${prefix}order.placed`);
@@ -71,12 +71,17 @@ for (const [client, when] of CASES) {
     await expectReceived([0], one);
     proxy.stall();
     await untilSent(broker, message(1));
-    await waitFor(() => ofConsumer.calls > 1, { what: "another consumer" });
+    // A new member would have to wait for the old one's session to end.
+    const keepsMember = when === "while they work";
+    const reason = keepsMember
+      ? /consuming topic .* does not answer.* trying another/
+      : /could not consume .*: no reply/;
+    await waitFor(() => reason.test(logs.everything), { what: "the consumer to say why it moves" });
     await untilSent(broker, message(2));
     await expectReceived([0, 1, 2], one);
 
     assert.equal(ofProducer.calls, 2);
-    assert.match(logs.everything, /could not consume .*: no reply/);
+    assert.equal(ofConsumer.calls === 1, keepsMember);
   });
 }
 

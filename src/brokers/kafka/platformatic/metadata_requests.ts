@@ -22,11 +22,22 @@ export interface Answer {
   askOther(node: Address): Promise<MetadataReply>;
 }
 
+/** A request that the client waits for. */
+interface Unanswered {
+  readonly node: Address;
+  /** When it was sent, by `performance.now()`. */
+  readonly since: number;
+  /** Sends it to another node too. The client gets the first reply. */
+  redirect(node: Address): void;
+}
+
 /**
  * Wraps `send` on a consumer's connections, because the client can neither ask a given node for metadata, nor accept
  * a reply in which one partition has no leader. It needs that reply for every fetch, commit and heartbeat.
  */
 export class MetadataRequests {
+  /** The oldest comes first. */
+  readonly unanswered: Set<Unanswered> = new Set();
   #latest: Answer | undefined;
 
   /** @param consumer must not have connected */
@@ -43,11 +54,18 @@ export class MetadataRequests {
           const sendOther = originals.get(await pool.get(other))!;
           return await new Promise((resolve, reject) => sendOther(key, ...request, onReply(resolve, reject)));
         };
-        const accept = (reply: MetadataReply): void => {
+        const acceptFrom = (node: Address) => (reply: MetadataReply): void => {
+          if (!this.unanswered.delete(waiting)) return;
           this.#latest = { node, reply, askOther };
           callback(null, reply);
         };
-        send(key, ...request, onReply(accept, callback));
+        const waiting: Unanswered = {
+          node,
+          since: performance.now(),
+          redirect: (other) => void askOther(other).then(acceptFrom(other), () => {}),
+        };
+        this.unanswered.add(waiting);
+        send(key, ...request, onReply(acceptFrom(node), (error) => this.unanswered.delete(waiting) && callback(error)));
       };
     });
   }

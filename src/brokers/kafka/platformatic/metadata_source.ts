@@ -1,6 +1,6 @@
 import { systemClock } from "../../../util/clock.ts";
 import { logger } from "../../../util/log.ts";
-import { StallWatch } from "../../shared/stall_watch.ts";
+import { type Setback, StallWatch } from "../../shared/stall_watch.ts";
 import { replyWithin, timeouts } from "../../shared/timeouts.ts";
 import type { Address, Consumer } from "./consumer.ts";
 import type { MetadataReply, MetadataRequests } from "./metadata_requests.ts";
@@ -10,6 +10,7 @@ import type { MetadataReply, MetadataRequests } from "./metadata_requests.ts";
  *
  * The client always asks its first host. If that node is cut off from its cluster, it keeps naming the old leaders,
  * and answers fetches as for an idle topic. Only another node can tell the difference, so the others are asked in turn.
+ * They also stand in for a host that falls silent, because a consumer without metadata cannot even leave its group.
  */
 export class MetadataSource {
   readonly #stalls = new StallWatch("Kafka", logger(["consuming"]));
@@ -52,18 +53,31 @@ export class MetadataSource {
       );
       const witness = witnesses[turn % witnesses.length];
       if (!witness) continue;
-      const other = await replyWithin(timeouts.silenceMs, "Metadata", askOther(witness)).catch(() => undefined);
+      const other = await replyWithin(timeouts.pingMs, "Metadata", askOther(witness)).catch(() => undefined);
       if (!other || signal.aborted) continue;
-      const news = newsIn(other, reply);
-      if (news === undefined) {
+      const setback = silenceIn(requests, consumer) ?? ignoranceOf(node, newsIn(other, reply), witness);
+      if (setback === undefined) {
         this.#stalls.onProgress(this.#work);
         continue;
       }
       turn--;
-      const reason = `${nameOf(node)} does not know that ${news}, as ${nameOf(witness)} says`;
-      if (this.#stalls.onSetback(this.#work, { reason })) this.#chosen = witness;
+      if (!this.#stalls.onSetback(this.#work, setback)) continue;
+      this.#chosen = witness;
+      for (const request of requests.unanswered) request.redirect(witness);
     }
   }
+}
+
+/** During a rebalance, a request may rightly wait behind the one to rejoin. */
+function silenceIn({ unanswered }: MetadataRequests, consumer: Consumer): Setback | undefined {
+  const [oldest] = unanswered;
+  if (!oldest || !consumer.isActive() || performance.now() - oldest.since < timeouts.pingMs) return undefined;
+  return { reason: `${nameOf(oldest.node)} does not answer`, since: oldest.since };
+}
+
+function ignoranceOf(node: Address, news: string | undefined, witness: Address): Setback | undefined {
+  if (news === undefined) return undefined;
+  return { reason: `${nameOf(node)} does not know that ${news}, as ${nameOf(witness)} says` };
 }
 
 /** What `other` knows and `own` does not. A node is listed only while it is in touch with the controller. */
