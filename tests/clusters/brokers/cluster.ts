@@ -44,6 +44,8 @@ export interface ClusterKind {
   example?(): string;
   /** Changes the example so that its client connects to the first listed host, if it would choose one at random. */
   inListedOrder?(example: string): string;
+  /** Whether the client can find a new leader within one send, so that owed may have no failure to report. */
+  readonly resendsByItself?: boolean;
   /** What the client logs about a lost host, if the manual says that owed's consumer may not see that outage. */
   readonly clientOutageLog?: RegExp;
 }

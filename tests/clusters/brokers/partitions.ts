@@ -51,14 +51,14 @@ export function partitionSuite(kind: ClusterKind, partitions: readonly Partition
 }
 
 async function playPartition(partition: Partition, network: PartitionableNetwork, scene: Scene): Promise<void> {
-  const { cluster, running, late, listed } = scene;
+  const { kind, cluster, running, late, listed } = scene;
   const machines = listed.map(({ machine }) => machine);
   await cluster.untilHealthy(running.topic);
   partition.cut(network, machines.slice(0, 1), machines.slice(1));
   await untilBothProgress(scene);
   // A follower may pass work on until it notices the cut, so the first progress could have come before that.
   await running.untilProgress();
-  if (partition.interrupts) assert.match(running.logOf("publisher"), NAMED_CAUSE);
+  if (partition.interrupts && !kind.resendsByItself) assert.match(running.logOf("publisher"), NAMED_CAUSE);
   for (const application of [running, late]) {
     assert.doesNotMatch(`${application.logOf("publisher")}\n${application.logOf("consumer")}`, /unknown cause/);
   }

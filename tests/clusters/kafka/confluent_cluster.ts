@@ -15,5 +15,6 @@ export const confluentCluster: ClusterKind = {
     const code = /^```js\n([\s\S]*?)^```$/m.exec(section)![1]!;
     return code.replace("@confluentinc/kafka-javascript", `${confluentClientPath()}/lib/index.js`);
   },
+  resendsByItself: true,
   clientOutageLog: /Connection refused/,
 };

@@ -1,4 +1,4 @@
 import { partitionSuite } from "../brokers/partitions.ts";
 import { startKraft } from "./kraft.ts";
 
-partitionSuite({ name: "Kafka with kafkajs", start: startKraft });
+partitionSuite({ name: "Kafka with kafkajs", start: startKraft, resendsByItself: true });
