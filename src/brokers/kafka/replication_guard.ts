@@ -8,6 +8,7 @@ import {
   hasCode,
   INVALID_REPLICATION_FACTOR,
   isCreationRefused,
+  LEADER_NOT_AVAILABLE,
   mayBeNewTopic,
   TOPIC_ALREADY_EXISTS,
   TOPIC_AUTHORIZATION_FAILED,
@@ -20,7 +21,7 @@ import { MIN_IN_SYNC, type PartitionNodes, type TopicAdmin } from "./topic_admin
 const SAFE_COPIES = 2;
 /** Only an operator changes settings, and `kafkajs` fetches the metadata of every topic to read them. */
 const SETTINGS_LAST_FOR_READS = 10;
-/** The cluster audits each denied request. */
+/** The cluster audits each denied request, and `kafkajs` retries for seconds if a partition is offline. */
 const DENIAL_LASTS_MS = 5 * 60_000;
 /** A request may go to a frozen node that the topic does not need, so a send waits only this long for a newer verdict. */
 const REFRESH_WAIT_MS = 1000;
@@ -40,6 +41,8 @@ interface Topic {
   readonly verdict: ServerState<Verdict>;
   /** Times are monotonic milliseconds. */
   latest?: (Verdict & { readonly at: number }) | undefined;
+  minInSync?: number | undefined;
+  /** When the settings could last not be read. */
   deniedAt?: number;
 }
 
@@ -130,18 +133,21 @@ export class ReplicationGuard {
   }
 
   async #minInSyncOf(name: string, topic: Topic): Promise<number | undefined> {
-    if (performance.now() - (topic.deniedAt ?? -Infinity) < DENIAL_LASTS_MS) return undefined;
+    if (performance.now() - (topic.deniedAt ?? -Infinity) < DENIAL_LASTS_MS) return topic.minInSync;
     let reason = "the client or the service does not report it";
     try {
-      const minInSync = await this.#admin.minInSyncOf(name);
-      if (minInSync !== undefined) return minInSync;
+      topic.minInSync = await this.#admin.minInSyncOf(name);
     } catch (error) {
-      if (!hasCode(error, TOPIC_AUTHORIZATION_FAILED)) throw error;
+      if (hasCode(error, TOPIC_AUTHORIZATION_FAILED)) {
+        topic.minInSync = undefined;
+        reason = `${describeClientError(error)}; grant DESCRIBE_CONFIGS on the topics`;
+      } else if (hasCode(error, LEADER_NOT_AVAILABLE)) {
+        reason = "kafkajs reads no settings while a partition of any topic is offline";
+      } else throw error;
       topic.deniedAt = performance.now();
-      reason = `${describeClientError(error)}; grant DESCRIBE_CONFIGS on the topics`;
     }
-    this.#guard.skip(`check that topics have ${MIN_IN_SYNC}=2`, reason);
-    return undefined;
+    if (topic.minInSync === undefined) this.#guard.skip(`check that topics have ${MIN_IN_SYNC}=2`, reason);
+    return topic.minInSync;
   }
 
   /** Returns false if the cluster does not allow it. Nodes that are down can be given replicas, so three come first. */

@@ -7,13 +7,13 @@ import { assertWaitsForRepair } from "../../brokers/waiting.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { followSource, moveClock } from "../../support/monotonic_clock.ts";
 
-const [MISSING, FORBIDDEN, EXISTS, TOO_FEW_NODES] = [3, 29, 36, 38];
+const [MISSING, OFFLINE, FORBIDDEN, EXISTS, TOO_FEW_NODES] = [3, 5, 29, 36, 38];
 const errorOf = (code: number) => Object.assign(new Error(`error ${code}`), { code });
 
 interface Topic {
   replicas: number;
   inSync?: number;
-  minInSync?: number | "forbidden";
+  minInSync?: number | "forbidden" | "hidden by an offline partition";
 }
 
 /** A cluster with one topic, as a producer and an admin of `kafkajs` see it. */
@@ -49,6 +49,7 @@ class Cluster {
       this.#answer("settings", () => {
         const { minInSync } = this.topic!;
         if (minInSync === "forbidden") throw errorOf(FORBIDDEN);
+        if (typeof minInSync === "string") throw errorOf(OFFLINE);
         const entry = { configName: "min.insync.replicas", configValue: `${minInSync}` };
         return { resources: [{ configEntries: minInSync === undefined ? [] : [entry] }] };
       }),
@@ -131,7 +132,7 @@ describe("a Kafka topic", () => {
     assert.equal(cluster.stored, 2);
   });
 
-  for (const minInSync of [undefined, "forbidden"] as const) {
+  for (const minInSync of [undefined, "forbidden", "hidden by an offline partition"] as const) {
     it(`whose settings are ${minInSync ?? "not reported"} is judged by its replicas in sync`, async () => {
       const logs = await recordLogs();
       const cluster = new Cluster({ replicas: 3, ...minInSync && { minInSync } });
@@ -149,6 +150,15 @@ describe("a Kafka topic", () => {
       if (minInSync) assert.equal(cluster.requests.filter((request) => request === "settings").length, 1);
     });
   }
+
+  it("stays refused while an offline partition hides its settings", async () => {
+    const cluster = new Cluster({ replicas: 3, minInSync: 1 });
+    const publish = cluster.publisher();
+    await assert.rejects(publish(), /min\.insync\.replicas=1/);
+    cluster.topic!.minInSync = "hidden by an offline partition";
+    outliveSettings();
+    await assert.rejects(publish(), /min\.insync\.replicas=1/);
+  });
 
   it("is created with up to three replicas on a cluster, and is left to a single node", async () => {
     for (const [nodes, replicas] of [[5, 3], [2, 2], [1, undefined]] as const) {
