@@ -31,7 +31,7 @@ export interface KafkaConsumer {
   run(config: any): Promise<void>;
   /** Waits for running batches, leaves the group and disconnects. */
   disconnect(): Promise<void>;
-  /** Listens for crashes, heartbeats and commits. */
+  /** Listens for the client's events, such as a crash. */
   // deno-lint-ignore no-explicit-any -- typed by the client library
   on(event: any, listener: (event: any) => void): unknown;
 }
@@ -47,6 +47,13 @@ interface Batch extends Fetched<Delivered> {
   commitOffsetsIfNecessary(offsets: unknown): Promise<void>;
   isRunning(): boolean;
   isStale(): boolean;
+}
+
+interface BatchSummary {
+  readonly partition: number;
+  readonly lastOffset: string;
+  /** Counts only the records that are handed over. */
+  readonly batchSize: number;
 }
 
 interface Delivered extends FetchedRecord {
@@ -75,6 +82,7 @@ export class BatchMember implements GroupMember {
   async run(listener: MemberListener): Promise<void> {
     const consumer = this.#consumer;
     if (!isConfluentConsumer(consumer)) {
+      this.#followPositions(consumer);
       return await new KafkaJsMembership(consumer, this.#topic).run(this.#runConfig(), listener, this.#options.signal);
     }
     try {
@@ -82,6 +90,15 @@ export class BatchMember implements GroupMember {
     } finally {
       await consumer.disconnect().catch(() => {});
     }
+  }
+
+  /** Tells the filters when `kafkajs` changes a partition's position by itself. */
+  #followPositions(consumer: KafkaConsumer): void {
+    // It returns to the committed offsets, which other members may have moved far ahead.
+    consumer.on("consumer.group_join", () => this.#filters.clear());
+    consumer.on("consumer.end_batch_process", ({ payload }: { payload: BatchSummary }) => {
+      if (payload.batchSize === 0) this.#filters.get(payload.partition)?.onHidden(payload.lastOffset);
+    });
   }
 
   /** Confluent's client has no events: it logs errors and retries by itself. */

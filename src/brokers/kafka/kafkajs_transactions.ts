@@ -48,7 +48,9 @@ interface Outcome {
 /** A record whose outcome lies beyond the fetch in which it came. */
 interface Search {
   readonly record: FetchedRecord;
-  /** Where the next fetch is to start. */
+  /** The fetch in which it came. */
+  readonly fetched: Fetched<FetchedRecord>;
+  /** Where the next fetch is to start. It has a producer only if that record has been seen. */
   next: FetchedRecord;
 }
 
@@ -80,13 +82,18 @@ export class TransactionFilter {
       const outcome = outcomes.byRecord.get(record) ?? this.#foundOutcome(record);
       if (producerOf(record) && !outcome) {
         if (committed.length > 0) return committed;
-        this.#lookFurther(this.#search = { record, next: record }, fetched, start);
+        this.#lookFurther(this.#search = { record, fetched, next: record }, fetched, start);
         return [];
       }
       if (!outcome?.isAborted) committed.push(record);
     }
     if (committed.length === 0) fetched.resolveOffset(messages.at(-1)!.offset);
     return committed;
+  }
+
+  /** Call it when the client has moved past a batch without handing it over, because it dropped all its records. */
+  onHidden(lastOffset: string): void {
+    if (this.#search) this.#continueSearch(this.#search, this.#search.fetched, BigInt(lastOffset) + 1n, new Map());
   }
 
   #continueSearch(
@@ -101,36 +108,34 @@ export class TransactionFilter {
       outcome = outcomes.get(producer);
       if (!outcome) return this.#lookFurther(search, fetched, start);
     } else if (start > next && producerOf(search.next) === producer) {
-      // The client has dropped that record this time, or another member has handled it. Either way it is not due.
+      // The client has dropped that record this time.
       outcome = { until: next, isAborted: true };
-    } else this.#pause(fetched);
+    } else setTimeout(fetched.pause(), RECHECK_MS);
     for (const [other, { until }] of this.#found) if (until < from) this.#found.delete(other);
     if (outcome) this.#found.set(producer, { ...outcome, from });
     this.#search = undefined;
-    // A rebalance can return to an earlier offset, which must not be skipped.
+    // The client can return to an earlier offset, which must not be skipped.
     fetched.resolveOffset(`${(start < from ? start : from) - 1n}`);
   }
 
-  /** Fetches on from the batch's last record, not after it, because the client hides a batch that has only markers. */
+  /**
+   * Fetches on from the batch's last record, because the client hides a batch that has only markers. If that record
+   * leads no further, as when the next of Kafka's batches does not fit beside it, the search goes on after the batch.
+   */
   #lookFurther(search: Search, fetched: Fetched<FetchedRecord>, start: bigint): void {
-    const { topic, partition, messages } = fetched.batch;
-    search.next = messages.at(-1)!;
+    const { topic, partition, messages, rawMessages } = fetched.batch;
+    const last = messages.at(-1)!;
+    search.next = offsetOf(last) > start ? last : { offset: `${offsetOf(rawMessages!.at(-1)!) + 1n}`, key: null };
     fetched.resolveOffset(`${offsetOf(search.next) - 1n}`);
-    // Kafka holds a marker back while an earlier record belongs to an open transaction.
-    if (offsetOf(search.next) === start) this.#pause(fetched);
     const [{ offset }, now] = [search.record, performance.now()];
     if (this.#waiting.offset !== offset) this.#waiting = { offset, since: now };
     if (now - this.#waiting.since < timeouts.stallMs) return;
     this.#waiting.since = now;
     log.warn(
-      "partition {partition} of {topic} waits for the outcome of the transaction at offset {offset}; unless another " +
-        "transaction is still open, raise maxBytesPerPartition of kafkajs, or use @platformatic/kafka",
+      "partition {partition} of {topic} waits for the outcome of the transaction at offset {offset}; if this " +
+        "persists, raise maxBytesPerPartition of kafkajs, or use @platformatic/kafka",
       { topic, partition, offset },
     );
-  }
-
-  #pause({ pause }: Fetched<FetchedRecord>): void {
-    setTimeout(pause(), RECHECK_MS);
   }
 
   #foundOutcome(record: FetchedRecord): Outcome | undefined {

@@ -1,9 +1,11 @@
 /** Generated partitions, fetched as Kafka serves them, and filtered by the real batches of `kafkajs`. */
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
+import { EventEmitter } from "node:events";
 import { createRequire } from "node:module";
 import { it } from "node:test";
 import { type FetchedRecord, TransactionFilter } from "../../../src/brokers/kafka/kafkajs_transactions.ts";
+import { kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
 
 const Batch = createRequire(import.meta.url)("kafkajs/src/consumer/batch.js");
 
@@ -54,6 +56,7 @@ function read({ records, aborted }: Partition, fetchSize: number, filter?: Trans
     const batch = new Batch("topic", `${position}`, { partition: 0, messages, abortedTransactions });
     if (batch.isEmpty()) {
       resolveOffset(batch.lastOffset());
+      filter?.onHidden(batch.lastOffset());
       continue;
     }
     const pause = () => (pauses++, () => {});
@@ -86,4 +89,35 @@ it("no aborted record passes, and no committed one is skipped, if fetches are to
       assert.deepEqual(handled, partition.committed.slice(0, handled.length));
     }
   }
+});
+
+it("a partition that returns after a rebalance is not read again from an undecided record", async () => {
+  const events = new EventEmitter();
+  const running = Promise.withResolvers<{ eachBatch(given: object): Promise<void> }>();
+  const done = () => Promise.resolve();
+  const run = (config: never) => Promise.resolve(running.resolve(config));
+  const consumer = { connect: done, subscribe: done, disconnect: done, run, on: events.on.bind(events) };
+  const stop = new AbortController();
+  const options = { concurrency: 1, signal: stop.signal, onReady() {} };
+  const consuming = kafkaSubscription(() => consumer).run([{ topic: "a", name: "search.a" }], done, options);
+  const { eachBatch } = await running.promise;
+  const resolved: string[] = [];
+  const fetch = (offset: string, inTransaction: boolean) => {
+    const messages = [{ offset, key: null, value: null, batchContext: { producerId: "1", inTransaction } }];
+    return eachBatch({
+      batch: new Batch("a", offset, { partition: 0, messages }),
+      resolveOffset: (offset: string) => resolved.push(offset),
+      pause: () => () => {},
+      heartbeat: done,
+      commitOffsetsIfNecessary: done,
+      isRunning: () => true,
+      isStale: () => false,
+    });
+  };
+  await fetch("5", true);
+  events.emit("consumer.group_join");
+  await fetch("1000", false);
+  stop.abort();
+  await consuming;
+  assert.equal(resolved.at(-1), "1000");
 });

@@ -124,6 +124,19 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
       assert.deepEqual(one.bodies, range(0, 21));
     });
 
+    it("are read if no two batches of their transaction fit into one fetch", async () => {
+      const kafka = await cluster();
+      await using cleanup = new AsyncDisposableStack();
+      await using place = await placeWithTopic(client, kafka, { partitions: 1 }, smallFetches);
+      const transaction = await beginTransaction(cleanup, kafka, place, [0]);
+      for (const n of range(1, 4)) {
+        await transaction.send({ topic: place.topic, messages: [{ key: "k".repeat(350), value: `${n}` }] });
+      }
+      await transaction.commit();
+      await using one = await worker(place, "search");
+      await expectReceived(range(0, 4), one);
+    });
+
     it("are read if an open transaction holds back the marker of their own", async () => {
       const kafka = await cluster();
       await using cleanup = new AsyncDisposableStack();

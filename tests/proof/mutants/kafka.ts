@@ -67,4 +67,7 @@ export const kafkaMutants: readonly Mutant[] = [
     ["kafkajs's aborted records are dropped", "if (!outcome?.isAborted) ", "", "exactly the committed"],
     ["a record waits for its outcome", "producerOf(record) && !outcome", "false", "no aborted record passes"],
   ]),
+  ...mutantsOf("src/brokers/kafka/batch_member.ts", "tests/brokers/kafka/transactions.test.ts", [
+    ["a rebalance ends the search for an outcome", "this.#filters.clear()", "{}", "after a rebalance"],
+  ]),
 ];
