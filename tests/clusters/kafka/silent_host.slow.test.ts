@@ -5,12 +5,16 @@ import { Consumer, Producer } from "@platformatic/kafka";
 import { Kafka, logLevel } from "kafkajs";
 import { BrokerUnavailable } from "../../../mod.ts";
 import { kafkaBroker, kafkaSubscription } from "../../../src/brokers/kafka/mod.ts";
+import { timeouts } from "../../../src/brokers/shared/timeouts.ts";
 import { message, send, untilSent, worker } from "../../brokers/suite.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { sharedKraft } from "./kraft.ts";
 import { expectReceived } from "./workload.ts";
+
+// A consumer must ask another node before it gives up on its metadata. This gives it several tries.
+timeouts.pingMs = 2000;
 
 const cluster = sharedKraft({ size: 1 });
 
