@@ -2,6 +2,7 @@ import { systemClock } from "../../util/clock.ts";
 import type { Queue } from "../../messaging/subscription.ts";
 import { untilAborted } from "../../util/timeout.ts";
 import { receiveWithRetry } from "../shared/retry.ts";
+import type { ConfluentConsumer, KafkaConsumer } from "./batch_consumer.ts";
 import { isConfluent, requireFromBeginning } from "./confluent.ts";
 import { ConfluentLogin } from "./confluent_login.ts";
 import { ConfluentTopic, type TopicReader } from "./confluent_topic.ts";
@@ -18,29 +19,6 @@ import { RetentionMonitor } from "./retention.ts";
 
 /** The client throttles these calls to its own `heartbeatInterval`. */
 const HEARTBEAT_EVERY_MS = 1000;
-
-/** The required part of a `kafkajs` consumer. */
-export interface KafkaConsumer {
-  /** Connects to the cluster. */
-  connect(): Promise<void>;
-  /** Subscribes to a topic. */
-  // deno-lint-ignore no-explicit-any -- typed by the client library
-  subscribe(subscription: any): Promise<void>;
-  /** Joins the group and consumes until disconnected. */
-  // deno-lint-ignore no-explicit-any -- typed by the client library
-  run(config: any): Promise<void>;
-  /** Waits for running batches, leaves the group and disconnects. */
-  disconnect(): Promise<void>;
-  /** Listens for the client's events, such as a crash. */
-  // deno-lint-ignore no-explicit-any -- typed by the client library
-  on(event: any, listener: (event: any) => void): unknown;
-}
-
-/** The required part of a `@confluentinc/kafka-javascript` consumer. Create it with `fromBeginning: true`. */
-export interface ConfluentConsumer extends Omit<KafkaConsumer, "on"> {
-  /** Commits the next offset to read in each partition. */
-  commitOffsets(offsets: { topic: string; partition: number; offset: string }[]): Promise<void>;
-}
 
 interface Batch extends Fetched<Delivered> {
   heartbeat(): Promise<void>;

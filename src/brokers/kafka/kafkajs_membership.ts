@@ -3,7 +3,7 @@ import { logger } from "../../util/log.ts";
 import { completesWithin, untilAborted } from "../../util/timeout.ts";
 import { StallWatch } from "../shared/stall_watch.ts";
 import { timeouts } from "../shared/timeouts.ts";
-import type { KafkaConsumer } from "./batch_member.ts";
+import type { KafkaConsumer } from "./batch_consumer.ts";
 import type { MemberListener } from "./member.ts";
 import { describeGroup, sharedGroupError, subscribedTopics } from "./shared_group.ts";
 

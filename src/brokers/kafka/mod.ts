@@ -11,6 +11,6 @@ export type { KafkaAdmin } from "./kafkajs_admin.ts";
 export type { KafkaProducer, KafkaProducerFactory } from "./producer.ts";
 export type { IncomingMessage, Queue, Subscription, SubscriptionRunOptions } from "../../messaging/subscription.ts";
 export { kafkaSubscription, type KafkaSubscriptionOptions } from "./subscription.ts";
-export type { ConfluentConsumer, KafkaConsumer } from "./batch_member.ts";
+export type { ConfluentConsumer, KafkaConsumer } from "./batch_consumer.ts";
 export type { PlatformaticProducer } from "./platformatic/connection.ts";
 export type { PlatformaticConsumer } from "./platformatic/consumer.ts";

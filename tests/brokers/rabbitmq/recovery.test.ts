@@ -37,7 +37,7 @@ for (const kind of KINDS) {
       it(`with a ${source} outlasts an error that closes its channel`, async () => {
         const logs = await recordLogs();
         await using worker = await Worker.start(url, kind, source);
-        await assert.rejects(worker.channels[0]!.checkQueue(`${worker.queue}-missing`));
+        await assert.rejects(worker.channels[0]!.checkQueue(`${worker.queue}-missing`), /NOT_FOUND/);
         await worker.run("after");
         assert.match(logs.problems()[0]!, /could not consume from RabbitMQ .*NOT_FOUND/);
       });

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { setImmediate } from "node:timers/promises";
 import { connect } from "amqplib";
 import type { Broker } from "../../../mod.ts";
 import { rabbitmqBroker, type RabbitmqPublishChannel } from "../../../src/brokers/rabbitmq/mod.ts";
@@ -10,7 +9,7 @@ import { failureCauseOf } from "../../../src/util/failure_policy.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { brokerUrl } from "../../support/brokers.ts";
 import { moveClock } from "../../support/monotonic_clock.ts";
-import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import { HANG_LIMIT_MS, turn, waitFor } from "../../support/wait_for.ts";
 import { BrokerClock } from "../broker_clock.ts";
 import { message, send } from "../suite.ts";
 
@@ -103,10 +102,10 @@ function scripted() {
       }),
     /** Lets `ms` pass, and answers one ping. The channels use no timer or socket, so one turn settles everything. */
     async pingAfter(ms: number): Promise<void> {
-      await setImmediate();
+      await turn();
       moveClock(ms);
       clock.advance({ milliseconds: timeouts.pingMs });
-      await setImmediate();
+      await turn();
     },
     [Symbol.dispose]: () => clock[Symbol.dispose](),
   };

@@ -15,7 +15,7 @@ export const platformaticMutants: readonly Mutant[] = [
       "this.#producer = this.#factory!();",
       ";",
       // The case of kafkajs cannot detect this mutant.
-      "(?<!kafkajs) are replaced if their first host",
+      "(?<!kafkajs) get past a first host",
       SILENT_HOST,
     ],
   ]),
