@@ -27,6 +27,7 @@ import { MUTANTS } from "./mutants/all.ts";
 import { applyMutant, type Mutant } from "./mutants/mutant.ts";
 import { bunPath } from "../../tools/install.ts";
 import { KEEP_FREED_MEMORY } from "../support/allocator.ts";
+import { openBroker } from "../support/brokers.ts";
 import { type Servers, serversForProof } from "./servers.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -125,6 +126,10 @@ async function main(): Promise<number> {
     return 2;
   }
   await using servers = await serversForProof(onMysql);
+  const needsRabbitmq = chosen.some(({ test }) => test.startsWith("tests/brokers/rabbitmq/"));
+  await using rabbitmq = needsRabbitmq ? await openBroker("AMQP_URL") : undefined;
+  // The tests inherit it.
+  if (rabbitmq) process.env.AMQP_URL = rabbitmq.url;
   using stack = new DisposableStack();
   const copies = Array.from({ length: jobs }, () => stack.use(new Copy(servers)));
 
