@@ -7,9 +7,14 @@ import { failureCauseOf } from "../../../src/util/failure_policy.ts";
 import { message, send, untilSent, worker } from "../../brokers/suite.ts";
 import { FOR_THE_WHOLE_TEST, keepServerState } from "../../brokers/server_state.ts";
 import { assertWaitsForRepair } from "../../brokers/waiting.ts";
+import { natsProgram } from "../../support/broker_programs.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { waitForCluster } from "./cluster.ts";
 import { natsCluster } from "./nats_cluster.ts";
+
+const VERSIONS = ["2.9", "2.10", "2.15"];
+// An installation would otherwise count towards a test's time limit.
+for (const version of VERSIONS) natsProgram(version);
 
 async function openCluster(version?: string) {
   const cleanup = new AsyncDisposableStack();
@@ -77,7 +82,7 @@ it("NATS 2.9 cluster: no stream is created with fewer replicas while a server is
   await assert.rejects(streams.info("facts"), /stream not found/);
 });
 
-for (const version of ["2.9", "2.10", "2.15"]) {
+for (const version of VERSIONS) {
   it(`NATS ${version} cluster: a message that a full stream has rejected is confirmed only once it is stored`, async () => {
     await using cluster = await openCluster(version);
     const { client, manager: { streams } } = cluster;

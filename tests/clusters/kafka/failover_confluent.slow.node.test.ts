@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { worker } from "../../brokers/suite.ts";
 import { waitFor } from "../../support/wait_for.ts";
-import { clusterSuite, SCENARIO_LIMIT } from "../brokers/scenarios.ts";
+import { clusterSuite, MAJORITY_SCENARIOS, SCENARIO_LIMIT, SCENARIOS } from "../brokers/scenarios.ts";
 import { confluent } from "./clients.ts";
 import { confluentCluster } from "./confluent_cluster.ts";
 import { startKraft } from "./kraft.ts";
 import { expectReceived, placeWithTopic, publishNumbers, withOutages } from "./workload.ts";
 
-clusterSuite(confluentCluster);
+// majority_confluent.slow.node.test.ts has the remaining ones.
+clusterSuite(confluentCluster, SCENARIOS.filter((scenario) => !MAJORITY_SCENARIOS.includes(scenario)));
 
 it(
   "a consumer of Confluent's client reports that its group is out of reach, and recovers",
