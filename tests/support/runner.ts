@@ -27,9 +27,9 @@ Object.assign(process.env, options.brokerVersions);
 
 // Most tests wait most of the time: for a server, a lease, a process.
 const workers = 2 * availableParallelism();
-// Deno has no per-test timeout, so limit each process. One that runs all of core gets longer.
-const timeoutMinutes = (options.part === "plain" ? 40 : 20) *
-  (options.postgresVersions?.length ?? 1);
+// Deno has no per-test timeout, so limit each process. The limit only ends a hang: most of core in one process can
+// take over 20 minutes on a slow machine.
+const timeoutMinutes = 40 * (options.postgresVersions?.length ?? 1);
 
 // Keeping the many small test databases in memory saves CPU.
 if (!process.env.TMPDIR && freeBytes("/dev/shm") > 8 * 2 ** 30) process.env.TMPDIR = "/dev/shm";
