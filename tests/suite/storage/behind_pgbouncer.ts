@@ -45,6 +45,7 @@ const toldByChecks: Skip = {
     "checking the outbox: works for a role that may not list locks",
     "checking the outbox: reports a dropped index",
     "checking the outbox: reports long-overdue deliveries by lane",
+    "checking the outbox: reports deliveries that wait while a silent worker's transaction locks another",
     "checking the outbox: reports only owed deliveries of unregistered receivers",
     "checking the outbox: mentions another application's receiver without a warning",
     "checking the outbox: reports deliveries owed for a renamed event",
