@@ -112,8 +112,8 @@ export function silentFailoverSuite(setups: Setups): void {
         const source = await startConsumer(site, stack, (tx) => work(tx, site, () => (waiting.resolve(), pause())));
         source.publish(message());
         await waiting.promise;
-        // A redelivered message is stored first, and then runs under a claim.
-        source.publish(message({ redelivered: true }));
+        // A redelivered message is stored first, and then runs under a claim. With the same key, it would wait its turn.
+        source.publish(message({ redelivered: true, key: "order-89" }));
         await expectProcessed(site, 2);
       }),
       "the statement before the handler": async (site, stack) => {
