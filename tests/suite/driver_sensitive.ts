@@ -23,6 +23,7 @@ export const DRIVER_SENSITIVE = {
     "rejected outcomes",
     "control errors",
     "ctx.transaction",
+    "exactly-once writes",
     "ctx.acknowledge",
     "batches",
     "timeouts",

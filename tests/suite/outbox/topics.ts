@@ -24,6 +24,7 @@ import { deliverRequestCases } from "./http/deliver_request.ts";
 import { dueCases } from "./delivery/due.ts";
 import { eagerCases } from "./delivery/eager.ts";
 import { errorCases } from "./retry/errors.ts";
+import { exactlyOnceCases } from "./delivery/exactly_once.ts";
 import { failureLogCases } from "./delivery/failure_log.ts";
 import { firingCases } from "./firing/firing.ts";
 import type { Cases } from "./given.ts";
@@ -232,6 +233,7 @@ export const topics: Readonly<Record<string, Cases>> = {
   orphans: orphanCases,
   "the context": contextCases,
   "ctx.transaction": ownTransactionCases,
+  "exactly-once writes": exactlyOnceCases,
   "ctx.acknowledge": acknowledgeCases,
   batches: { ...batchCases, ...sharedErrorCases },
   "batches that linger": lingeringCases,

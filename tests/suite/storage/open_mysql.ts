@@ -29,8 +29,8 @@ interface Process extends Pick<OpenDatabase, "client" | "begin">, AsyncDisposabl
   readonly storage: Storage;
 }
 
-function connect(uri: string, setup: MysqlSetup): Process {
-  const callbackPool = createCallbackPool({ uri, connectionLimit: 8 });
+function connect(uri: string, setup: MysqlSetup, connectionLimit = 8): Process {
+  const callbackPool = createCallbackPool({ uri, connectionLimit });
   const pool = callbackPool.promise();
   const hasCallbacks = setup === "a callback pool";
   const client = hasCallbacks ? callbackPool : pool;
@@ -64,12 +64,21 @@ async function execute(client: unknown, sql: string): Promise<Row[]> {
   return rowsOf(await ("promise" in connection ? connection.promise() : connection).query(sql));
 }
 
+/** How the first storage and the user's pool connect. */
+interface FirstProcess {
+  /** The URL of a proxy to the server. */
+  readonly via?: string;
+  /** The size of the user's pool. */
+  readonly connectionLimit?: number;
+}
+
 /** An empty database. `second` has its own pools, as another process would. */
-export async function openMysql(setup: MysqlSetup): Promise<OpenDatabase> {
+export async function openMysql(setup: MysqlSetup, { via, connectionLimit }: FirstProcess = {}): Promise<OpenDatabase> {
   const cleanup = new AsyncDisposableStack();
   const { url, query } = cleanup.use(await freshMysqlDatabase());
   const scripts = cleanup.adopt(createPool({ uri: url, multipleStatements: true }), (pool) => pool.end());
-  const { storage, client, begin } = cleanup.use(connect(url, setup));
+  const firstUrl = via === undefined ? url : new URL(new URL(url).pathname, via).href;
+  const { storage, client, begin } = cleanup.use(connect(firstUrl, setup, connectionLimit));
   const table = (name: string) => `owed_${name}`;
   return {
     storage,

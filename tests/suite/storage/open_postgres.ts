@@ -1,4 +1,4 @@
-import { Pool, type PoolClient } from "pg";
+import { Pool, type PoolClient, type PoolConfig } from "pg";
 import type { TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Storage } from "../../../src/storage/contract/storage.ts";
@@ -80,8 +80,8 @@ export function bareUrl(url: string, { max = 4 } = {}): Driver {
 }
 
 /** Bun.sql, through a factory unless the storage is to share the user's client. */
-export function bunSql(url: string, { isShared = false, prepare = true } = {}): Driver {
-  const sql = newBunSql(url, { max: 8, prepare });
+export function bunSql(url: string, { isShared = false, max = 8, prepare = true } = {}): Driver {
+  const sql = newBunSql(url, { max, prepare });
   // Bun opens all of a pool's connections at once, and test files share a server.
   const factory = ({ max }: { max: number }) => newBunSql(url, { max: Math.min(max, 8) });
   return {
@@ -94,8 +94,8 @@ export function bunSql(url: string, { isShared = false, prepare = true } = {}): 
 }
 
 /** A pool of pg, shared between the storage and the user. */
-export function pg(url: string): Driver {
-  const pool = new Pool({ connectionString: url, max: 8 });
+export function pg(url: string, config: PoolConfig = {}): Driver {
+  const pool = new Pool({ connectionString: url, max: 8, ...config });
   return {
     client: pool,
     storage: (schema) => postgresStorage(pool, { schema }),
@@ -118,10 +118,14 @@ export function pg(url: string): Driver {
   };
 }
 
-/** An empty schema; `second` has connections of its own, as another process has them. */
-export async function openPostgres(url: string, connect: (url: string) => Driver): Promise<OpenDatabase> {
+/**
+ * An empty schema; `second` has connections of its own, as another process has them.
+ *
+ * @param via where the first storage and the user's client connect, such as a proxy
+ */
+export async function openPostgres(url: string, connect: (url: string) => Driver, via = url): Promise<OpenDatabase> {
   const place = await freshSchema(url);
-  const [first, other] = [connect(url), connect(url)];
+  const [first, other] = [connect(via), connect(url)];
   const [storage, second] = [first.storage(place.schema), other.storage(place.schema)];
   const table = (name: string) => `${place.schema}.${name}`;
   const query = async (text: string) => [...await place.sql.unsafe(text)];
