@@ -30,12 +30,10 @@ const writesOnceAfter = (reset: (given: Given) => Promise<void>): Case => async 
   const [started, wasReset] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const beforeCommit: unknown[] = [];
   await using warm = new WarmRelay(given, async (ctx) => {
-    started.resolve();
-    await wasReset.promise;
     const { client } = await ctx.transaction();
     await Promise.allSettled([given.note(client, "written")]);
     beforeCommit.push(...await given.notes());
-  });
+  }, { beforeOpening: () => (started.resolve(), wasReset.promise) });
   await started.promise;
   await warm.idle();
   await reset(given).finally(wasReset.resolve);

@@ -7,7 +7,7 @@ import { type Given, upTo } from "./given.ts";
 import { onOrder, order, StockReserved } from "./samples.ts";
 
 /** Enough for a few on each connection of a small pool that uses them in turn. */
-const WARM_UPS = 6;
+const WARM_UPS = 9;
 
 export type Handler = (ctx: DeliveryContext, warm: WarmRelay) => Promise<unknown>;
 
@@ -15,6 +15,8 @@ export interface WarmRelayOptions extends ReceiverOptions {
   readonly storage?: Storage;
   /** How many deliveries go to the handler. Default: 1. */
   readonly deliveries?: number;
+  /** Delays the handler's first opening. An `await` in the handler would not do: it may change how that is sent. */
+  readonly beforeOpening?: () => Promise<void>;
 }
 
 /** What became of the handler's deliveries. */
@@ -39,14 +41,19 @@ export class WarmRelay implements AsyncDisposable {
   #runs = 0;
 
   constructor(given: Given, handler: Handler, options: WarmRelayOptions = {}) {
-    const { storage = given.storage, deliveries = 1, ...policy } = options;
+    const { storage = given.storage, deliveries = 1, beforeOpening, ...policy } = options;
     this.#given = given;
     const ledger = onOrder("ledger", async ({ orderId }, ctx) => {
       if (orderId <= WARM_UPS) return void await given.database.execute((await ctx.transaction()).client, "select 1");
       this.#runs++;
       await handler(ctx, this);
     }, { maxAttempts: 1, ...policy });
-    this.outbox = given.outbox([ledger], { storage, events: [StockReserved] });
+    const acknowledge: Storage["acknowledge"] = async (...args) => {
+      if (this.#runs === 1) await beforeOpening?.();
+      return await storage.acknowledge(...args);
+    };
+    const delayed = beforeOpening ? given.changed({ acknowledge }, storage) : storage;
+    this.outbox = given.outbox([ledger], { storage: delayed, events: [StockReserved] });
     // Firing first works behind a pooler too, where nothing would wake the relay.
     this.#relay = given.fire(this.outbox, ...upTo(WARM_UPS + deliveries).map((n) => order(n)))
       .then(() => given.relay(this.outbox, { concurrency: 1 }));

@@ -25,30 +25,30 @@ export async function holdTransactions(given: Given, count: number): Promise<Asy
  * `calls` counts the times that the handler went on, as it would to call another service.
  */
 async function changeWhileOpening(given: Given, transactions: number, change: string) {
-  const [started, blocked, asked] = upTo(3).map(() => Promise.withResolvers<void>());
+  const [started, blocked] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const seen = { calls: 0, error: undefined as unknown };
   let mayClaim = true;
   // The relay must not take over the row itself.
   const claim: Storage["claim"] = (...args) => mayClaim ? given.storage.claim(...args) : Promise.resolve([]);
   const warm = new WarmRelay(given, async (ctx) => {
-    started!.resolve();
-    await blocked!.promise;
-    const opening = ctx.transaction();
-    asked!.resolve();
-    const { client } = await opening.catch((error) => Promise.reject(seen.error = error));
+    const { client } = await ctx.transaction().catch((error) => Promise.reject(seen.error = error));
     seen.calls++;
     await given.note(client, "written");
     mayClaim = true;
-  }, { storage: given.changed({ claim }), lease: { hours: 1 } });
-  await started!.promise;
+  }, {
+    storage: given.changed({ claim }),
+    lease: { hours: 1 },
+    beforeOpening: () => (started.resolve(), blocked.promise),
+  });
+  await started.promise;
   mayClaim = false;
   await warm.idle();
   const { id } = (await given.rows()).at(-1)!;
   await using held = await holdTransactions(given, transactions);
   const update = `update ${given.database.table("deliveries")} set ${change} where id = ${id}`;
   await given.database.execute(held.clients[0], update);
-  blocked!.resolve();
-  await asked!.promise;
+  blocked.resolve();
+  // The opening starts to wait during this round trip.
   await given.database.execute(held.clients[0], "select 1");
   return { warm, seen };
 }

@@ -6,8 +6,8 @@ import type { Cases } from "../given.ts";
 import { deliverWarm, succeededOnce } from "../warm_relay.ts";
 import { waitingCases } from "./exactly_once.ts";
 
-/** How many connections the storage's transactions must have for these cases. */
-export const POOL_SIZE = 2;
+/** How many connections the storage's transactions must have for these cases. Two receivers could hold one each. */
+export const POOL_SIZE = 3;
 
 const proxies = new WeakMap<OpenDatabase, TcpProxy>();
 
