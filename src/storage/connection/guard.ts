@@ -186,18 +186,26 @@ export function inspect(statement: unknown, { foreignSavepoints, observer, diale
   );
 }
 
-/** Wraps a savepoint callback so that its nested handle is guarded too. */
+/**
+ * Wraps a savepoint callback so that its nested handle is guarded too. The driver rolls back if the callback or one of
+ * its statements fails. postgres.js 3 would then run the handle's later statements in the enclosing transaction.
+ */
 function guardCallback(argument: unknown, state: GuardState, checkArguments: ArgumentCheck | undefined): unknown {
   if (typeof argument !== "function") return argument;
   const scope = scopeOf(state);
+  let hasFailed = false;
+  scope.failed = () => void (hasFailed = true);
   return (handle: object, ...rest: unknown[]): unknown => {
     const work = async (): Promise<unknown> => {
       try {
         const result = argument(guard(handle, scope, checkArguments), ...rest);
         return await (Array.isArray(result) ? Promise.all(result) : result);
       } catch (error) {
+        hasFailed = true;
         state.observer?.threw(error);
         throw error;
+      } finally {
+        if (hasFailed) scope.end();
       }
     };
     return state.scopes ? state.scopes.runCallback(work) : work();

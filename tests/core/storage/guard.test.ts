@@ -170,7 +170,16 @@ describe("guard", () => {
       await client.query().catch(() => {});
     });
     assert.deepEqual(watched.failures, []);
+    assert.throws(() => kept?.query(), { message: /its savepoint has ended/ });
+  });
+
+  it("keeps the handle of a savepoint that succeeded usable until the transaction ends", async () => {
+    const watched = state();
+    const inner = { query: () => Promise.resolve("row") };
+    const outer = { savepoint: (work: (client: typeof inner) => typeof inner) => Promise.resolve(work(inner)) };
+    const kept = await guard(outer, watched).savepoint((client) => client);
+    assert.equal(await kept.query(), "row");
     watched.refusal = "It is over";
-    assert.throws(() => kept?.query(), { message: "It is over" });
+    assert.throws(() => kept.query(), { message: "It is over" });
   });
 });

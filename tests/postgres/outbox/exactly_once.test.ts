@@ -11,7 +11,6 @@ import { type Case, type Cases, type Given, upTo } from "../../suite/outbox/give
 import { StockReserved } from "../../suite/outbox/samples.ts";
 import { outboxSuite } from "../../suite/outbox/suite.ts";
 import { assertFailsOnce, deliverWarm, succeededOnce, WarmRelay } from "../../suite/outbox/warm_relay.ts";
-import type { Skip } from "../../suite/storage/harness.ts";
 import { bunSql, type Driver, openPostgres, pg, postgresJs } from "../../suite/storage/open_postgres.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
@@ -138,6 +137,16 @@ const savepointCases: Cases = {
     });
     assert.deepEqual({ runs, notes }, { runs: 1, notes: [] });
   },
+
+  "a late write of the driver's savepoint does not commit after a failure that it caught": async (given) => {
+    const { runs, notes } = await deliverWarm(given, async (ctx) => {
+      const sql = await sqlOf(ctx);
+      let kept: TransactionSql;
+      await sql.savepoint((inner) => Promise.allSettled([given.fail(kept = inner)])).catch(() => {});
+      await Promise.allSettled([Promise.try(() => insert(given, kept, "undone"))]);
+    });
+    assert.deepEqual({ runs, notes }, { runs: 1, notes: [] });
+  },
 };
 
 async function saveTwoAtOnce(given: Given, ctx: DeliveryContext): Promise<void> {
@@ -218,16 +227,10 @@ const postgresJsCases: Record<PostgresJsVersion, Cases> = {
   },
 };
 
-const lateWrites: Skip = {
-  reason: "in postgres.js 3 a savepoint's handle outlives the savepoint, and writes to the enclosing transaction",
-  tests: ["exactly-once writes: a late write of the driver's savepoint does not commit after its rollback"],
-};
-
 interface Setup {
   readonly connect: (url: string) => Driver;
   readonly cases: Cases;
   readonly isShared?: boolean;
-  readonly skip?: readonly Skip[];
 }
 
 /** Leaves `POOL_SIZE` for transactions, beside one each for LISTEN and the relay's statements. */
@@ -238,15 +241,13 @@ const setups: Record<string, Setup> = {};
 for (const [version, driver] of Object.entries(postgresJsVersions) as [PostgresJsVersion, never][]) {
   const shared = (url: string) => postgresJs(url, { version, max: POOL_SIZE, isShared: true });
   const cases = postgresJsCases[version];
-  const skip = version === "postgres.js 3" ? [lateWrites] : [];
-  setups[`a client of ${version}`] = { connect: shared, cases, skip, isShared: true };
+  setups[`a client of ${version}`] = { connect: shared, cases, isShared: true };
   setups[`a URL with ${version}`] = {
     connect: (url) => ({
       ...shared(url),
       storage: (schema) => postgresStorage(url, { schema, driver, maxConnections }),
     }),
     cases,
-    skip,
   };
 }
 
@@ -278,10 +279,9 @@ if ("Bun" in globalThis) {
   };
 }
 
-for (const [setup, { connect, cases, isShared, skip = [] }] of Object.entries(setups)) {
+for (const [setup, { connect, cases, isShared }] of Object.entries(setups)) {
   const harness = {
     name: `Postgres ${version} with ${setup}`,
-    skip,
     open: () => behindProxy(url, (proxied) => openPostgres(url, connect, proxied)),
   };
   // The reset comes last, since the statements that it drops would also fail the next case's fire.
