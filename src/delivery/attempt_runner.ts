@@ -11,6 +11,7 @@ import { Attempt } from "./attempt/attempt.ts";
 import type { CancellationCheck } from "./attempt/cancellation_check.ts";
 import { commit } from "./completer/commit.ts";
 import { Completer, type CompleterOptions } from "./completer/completer.ts";
+import { overlappingCommits } from "./concurrency.ts";
 import { AttemptTimeouts } from "./executor/attempt_timeouts.ts";
 import { callHandler } from "./executor/call_handler.ts";
 import { DurableContext } from "./executor/context.ts";
@@ -65,9 +66,10 @@ export interface AttemptRunnerDependencies {
 }
 
 /** Options of {@linkcode AttemptRunner}; see `DeliveryPipelineOptions`. */
-export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage"> {
+export interface AttemptRunnerOptions extends Omit<CompleterOptions, "outage" | "mayHoldSuccesses"> {
   /** Keeps each attempt's slot until its outcome is recorded. */
   readonly serial: boolean;
+  readonly concurrency: number;
   readonly runsTasks?: boolean;
   readonly orphanAfterMs?: number;
   readonly runsUntilStopped?: boolean;
@@ -96,6 +98,8 @@ export class AttemptRunner implements Runner {
   readonly #transactions: ReceiverTransactionOptions;
   readonly #timeouts = new AttemptTimeouts();
   readonly #logThrottle = new LogThrottle();
+  /** How many more transactions may commit without holding their slots. */
+  #spareCommits: number;
   /**
    * The creator's async context. An attempt is often started by the end of another, whose context it must not inherit.
    */
@@ -112,6 +116,8 @@ export class AttemptRunner implements Runner {
     this.#scheduler = dependencies.scheduler;
     this.#outage = outage;
     this.#versionSkew = versionSkew;
+    // A short-lived caller would pay more for the extra connections than it gains.
+    this.#spareCommits = options.runsUntilStopped ? overlappingCommits(core.storage, options.concurrency) : 0;
     this.#transactions = {
       within: options.within?.storageTx,
       openingOutage,
@@ -126,7 +132,8 @@ export class AttemptRunner implements Runner {
       soloDeliveriesOf(core),
       (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs),
     );
-    this.completer = new Completer(core, { ...options, outage });
+    const mayHoldSuccesses = options.runsUntilStopped === true && !options.serial;
+    this.completer = new Completer(core, { ...options, outage, mayHoldSuccesses });
   }
 
   /** Returns an attempt for each claimed row, and renews its lease. Each must be passed to `start` or `release`. */
@@ -196,7 +203,7 @@ export class AttemptRunner implements Runner {
     this.#timeouts.delete(attempt);
     this.#scheduler.onExecuted(attempt);
     const committing = commit(this.#core, attempt, this.#transactions.writeProbe);
-    if (committing) await committing;
+    if (committing) await (this.#mayFreeSlotEarly(attempt) ? this.#withoutSlot(attempt, committing) : committing);
     if (!this.#options.serial) this.#scheduler.freeSlot(attempt);
     const handingOver = this.#scheduler.handOver(attempt);
     if (handingOver) await handingOver;
@@ -206,6 +213,21 @@ export class AttemptRunner implements Runner {
     if (attempt.outcome?.kind === "sharedError") this.#scheduler.onReleased(attempt);
     const reporting = this.completer.report(attempt);
     if (reporting) await reporting;
+  }
+
+  /**
+   * Whether the next handler may start while this one's success commits, as it does while any other outcome is written.
+   * A receiver's limits cover its commits, and a batch's or target's slot is judged by the commit's result.
+   */
+  #mayFreeSlotEarly({ outcome, transaction, receiver, batch, slot }: Attempt): boolean {
+    return this.#spareCommits > 0 && outcome?.kind === "succeeded" && transaction?.isOpening === false &&
+      !receiver?.policy.limits && !batch && !slot;
+  }
+
+  #withoutSlot(attempt: Attempt, committing: Promise<void>): Promise<void> {
+    this.#spareCommits--;
+    this.#scheduler.freeSlot(attempt);
+    return committing.finally(() => this.#spareCommits++);
   }
 
   /** The relay may be stopped, or the receiver paused or suspended, while the attempt waits. */

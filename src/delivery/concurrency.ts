@@ -27,3 +27,15 @@ export function clampedConcurrency(storage: Storage, requested: number, isTransa
   }
   return maxConcurrency;
 }
+
+/**
+ * How many transactions may be committing while their slots already run the next handlers. That hides one round trip
+ * of each, but takes a connection. The application keeps at least half of the connections that the slots leave it.
+ *
+ * With one slot the result is 0, so each handler sees what the previous one has committed.
+ */
+export function overlappingCommits(storage: Storage, concurrency: number): number {
+  const { maxTransactions = 0 } = storage.capabilities;
+  const spareConnections = Math.max(0, maxTransactions + 1 - concurrency);
+  return Math.floor(Math.min(concurrency, spareConnections) / 2);
+}

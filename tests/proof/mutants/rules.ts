@@ -2,6 +2,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const OUTBOX = "tests/core/outbox/virtual_time.test.ts";
 const CONSUMING = "tests/core/consuming/virtual_time.test.ts";
+const OVERLAPS = "tests/postgres/outbox/overlapping_commits.test.ts";
 const CRASHES = "tests/processes/e2e/crashing.test.ts";
 
 /** Guards above the storage layer, which renew, end and confirm claims. */
@@ -40,7 +41,17 @@ export const ruleMutants: readonly Mutant[] = [
       "a hand-over without a reply",
     ],
   ]),
+  ...mutantsOf("src/delivery/concurrency.ts", OVERLAPS, [
+    ["a single slot waits for its commit", "Math.floor(Math.min(", "Math.ceil(Math.min(", "a single slot waits"],
+  ]),
   ...mutantsOf("src/storage/connection/guard.ts", "tests/core/storage/guard.test.ts", [
+    [
+      "a driver's savepoint refuses statements after its rollback",
+      "        if (hasFailed) scope.end();\n",
+      "",
+      "a late write of the driver's savepoint",
+      "tests/postgres/outbox/exactly_once.test.ts",
+    ],
     [
       "only the outbox ends its transactions",
       "        if (RUNNERS.has(property)) inspect(args[0], state);\n",

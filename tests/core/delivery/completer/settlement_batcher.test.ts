@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { SettlementBatcher } from "../../../../src/delivery/completer/settlement_batcher.ts";
 import type { Answer, Fence, Settlement } from "../../../../src/storage/contract/settlement.ts";
 import { WriteOutage } from "../../../../src/util/write_outage.ts";
+import { VirtualTime } from "../../../support/virtual_time.ts";
 import { turn } from "../../../support/wait_for.ts";
 
 const fenceOf = (id: number): Fence => ({ id: String(id), claimedBy: "w", claimedAt: 1n });
@@ -247,5 +248,52 @@ describe("acknowledger", () => {
     bench.sent[0]!.answer(["applied"]);
     await turn();
     assert.equal(bench.answers.get("2"), "lost");
+  });
+});
+
+describe("settlements that may wait", () => {
+  /** Returns a batcher that has just written the settlement 0, and the groups that it writes from then on. */
+  async function afterWrite() {
+    const groups: string[][] = [];
+    const batcher = new SettlementBatcher((group) => {
+      groups.push(group.map(({ fence }) => fence.id));
+      return Promise.resolve(group.map(() => "applied"));
+    }, () => Promise.resolve());
+    const settle = (id: number, mayWait: boolean) => batcher.settle(fenceOf(id), SUCCEEDED, mayWait);
+    assert.equal(await settle(0, true), "applied", "The first after a pause is not held");
+    groups.length = 0;
+    return { groups, settle };
+  }
+
+  it("are held until the interval after the previous write has passed", async () => {
+    using time = new VirtualTime();
+    const { groups, settle } = await afterWrite();
+    const answers = [settle(1, true)];
+    await time.pass(19);
+    answers.push(settle(2, true));
+    await turn();
+    assert.deepEqual(groups, []);
+    await time.pass(1);
+    assert.deepEqual(await Promise.all(answers), ["applied", "applied"]);
+    assert.deepEqual(groups, [["1", "2"]]);
+  });
+
+  it("are written with one that may not wait, and leave no timer", async () => {
+    using time = new VirtualTime();
+    const { groups, settle } = await afterWrite();
+    const held = settle(1, true);
+    await time.pass(1);
+    await Promise.all([held, settle(2, false)]);
+    assert.deepEqual(groups, [["1", "2"]]);
+    assert.equal(time.timers, 0);
+  });
+
+  it("are written as soon as they are many", async () => {
+    using time = new VirtualTime();
+    const { groups, settle } = await afterWrite();
+    const held = settle(1, true);
+    await time.pass(1);
+    await Promise.all([held, ...Array.from({ length: 149 }, (_, i) => settle(i + 2, true))]);
+    assert.deepEqual(groups.map(({ length }) => length), [150]);
   });
 });
