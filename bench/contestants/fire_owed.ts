@@ -1,5 +1,5 @@
 import { type Client, createClient, type Transaction } from "@libsql/client";
-import postgres, { type Sql, type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres4";
 import { createOutbox, fire, receiver } from "../../mod.ts";
 import { libsqlStorage, queuedClient } from "../../src/storage/sqlite/mod.ts";
 import { jobOf } from "../harness/job.ts";
@@ -9,9 +9,6 @@ import { Fired, idle, outboxAt } from "./owed.ts";
 
 /** Fires in outbox transactions on the caller's pool. */
 export const firesOwedPostgres: OpenProducer = async (url, receivers, max) => {
-  const sent = new Map<number, number>();
-  const debug = (connection: number) => void sent.set(connection, (sent.get(connection) ?? 0) + 1);
-  const counting = postgres(url, { max: 1, onnotice: () => {}, debug });
   const sql = postgres(url, { max, onnotice: () => {} });
   const outbox = outboxAt(url, idle, receivers, {}, sql);
   await outbox.storage.migrate();
@@ -23,24 +20,28 @@ export const firesOwedPostgres: OpenProducer = async (url, receivers, max) => {
         await (tx.client as TransactionSql)`insert into biz values (${job.id}, ${job.note})`;
         await fire(tx, Fired(job));
       }),
-    statements: () => countPostgres(url, receivers, counting, () => [...sent.values()].reduce((a, b) => a + b, 0)),
+    statements: () => countPostgres(url, receivers),
     check: (n) => checkFired(url, n, receivers, "owed."),
     async [Symbol.asyncDispose]() {
       await outbox.close();
-      await Promise.all([sql.end(), counting.end()]);
+      await sql.end();
     },
   };
 };
 
-async function countPostgres(url: string, receivers: number, sql: Sql, sent: () => number): Promise<number> {
-  await using outbox = outboxAt(url, idle, receivers, { wake: "poll" }, sql);
-  let count = NaN;
+/** Counts up to the commit, because `fire` may resolve before the driver has sent its statement. */
+async function countPostgres(url: string, receivers: number): Promise<number> {
+  const sent: string[] = [];
+  await using cleanup = new AsyncDisposableStack();
+  const options = { max: 1, onnotice: () => {}, debug: (_: number, text: string) => void sent.push(text) };
+  const sql = cleanup.adopt(postgres(url, options), (sql) => sql.end());
+  const outbox = cleanup.use(outboxAt(url, idle, receivers, { wake: "poll" }, sql));
   await outbox.transaction(async (tx) => {
     await (tx.client as TransactionSql)`insert into biz values (-1, '')`;
-    const before = sent();
+    sent.length = 0;
     await fire(tx, Fired(jobOf(-1)));
-    count = sent() - before;
   });
+  const count = sent.findIndex((text) => /^commit/i.test(text));
   check(count === 1, `a fire sent ${count} statements, not 1`);
   return count;
 }
