@@ -1,38 +1,33 @@
 /**
- * Times each dashboard page and search with 1,000,000 settled and 100,000 owed deliveries, and fails if one takes a
- * second. The dashboard caches no results. Run it with `bun bench/dashboard.ts [postgres|libsql]`.
+ * Times each dashboard page and search, and each command, with 1,000,000 settled or dead deliveries and 100,000 owed
+ * ones. The dashboard caches no results. Run it with
+ * `bun bench/dashboard.ts [--dead] [--database postgres|sqlite|mysql] [PART OF A NAME]...`.
  * @module
  */
-import assert from "node:assert/strict";
 import process from "node:process";
-import { createClient } from "@libsql/client";
-import postgres from "postgres4";
-import { createOutbox, event, receiver, type Storage } from "../mod.ts";
-import { createDashboard } from "../src/dashboard/mod.ts";
+import { parseArgs } from "node:util";
 import { fingerprintOf } from "../src/operations/shared/fingerprint.ts";
-import { postgresStorage } from "../src/storage/postgres/mod.ts";
-import { targetDigest } from "../src/storage/contract/keys.ts";
-import { libsqlStorage } from "../src/storage/sqlite/mod.ts";
-import { temporaryFile } from "../tests/support/databases.ts";
-import { startPostgres } from "../tests/support/postgres_server.ts";
-import { median } from "./harness/statistics.ts";
+import { startProcess } from "../tests/support/processes.ts";
+import { check } from "./harness/benchmark.ts";
+import { connect, databasesNamed, startDatabase } from "./harness/databases.ts";
+import { shown } from "./harness/report.ts";
+import { DELIVERIES_PER_EVENT, storeRows } from "./harness/stored_rows.ts";
 
-/** In events. Each has a delivery to one of 500 targets of `hooks`, and to three of the 59 other receivers. */
+/** In events. */
 const [SETTLED, OWED] = [250_000, 25_000];
-const TARGETS = Array.from({ length: 500 }, (_, n) => `customer-${n}`);
-const RECEIVERS = Array.from({ length: 59 }, (_, n) => `receiver-${n}`);
-const ROUNDS = 5;
+/** For a page, unless the deliveries are dead: several pages count or group all of those. */
 const LIMIT_MS = 1000;
-/** Events are 10 ms apart and end now, so all fall into the last hour's charts. */
-const START_MS = Date.now() - (SETTLED + OWED) * 10;
-const Placed = event("placed");
+const FINGERPRINT = fingerprintOf("Error: timeout for order 1");
 
-function idOf(n: number): string {
-  const time = (START_MS + n * 10).toString(16).padStart(12, "0");
-  return `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`;
-}
+const { values, positionals } = parseArgs({
+  options: { dead: { type: "boolean", default: false }, database: { type: "string" } },
+  allowPositionals: true,
+});
+const deadEvery = values.dead ? 1 : 20;
+const deadEvents = SETTLED / deadEvery;
+const dead = deadEvents * DELIVERIES_PER_EVENT;
 
-const PAGES: Record<string, string> = {
+const pagesOf = (idOf: (n: number) => string): Record<string, string> => ({
   "Overview": "overview",
   "Overview, last day": "overview&period=day",
   "Receiver": "receiver&key=receiver-7",
@@ -44,7 +39,7 @@ const PAGES: Record<string, string> = {
   "Deliveries by status": "deliveries&status=dead",
   "Deliveries by target": "deliveries&target=customer-5",
   "Deliveries by key, the oldest": "deliveries&key=order-1",
-  "Deliveries by fingerprint": `deliveries&fingerprint=${fingerprintOf("Error: timeout for order 1")}`,
+  "Deliveries by fingerprint": `deliveries&fingerprint=${FINGERPRINT}`,
   "Deliveries by fingerprint, no match": "deliveries&fingerprint=00000000",
   "Deliveries by error, no match": "deliveries&error=absent",
   "Deliveries by target, no match": "deliveries&target=absent",
@@ -60,90 +55,62 @@ const PAGES: Record<string, string> = {
   "Search, no match": "search&q=absent",
   "Preview of retry now": "retry&receiver=hooks",
   "Preview of erase": "erase&key=order-1",
+  "Preview of requeue": "requeue&receiver=hooks",
+});
+
+/** Each command with a text that its output must contain. Those that change rows come last. */
+const COMMANDS: Record<string, string> = {
+  "status": `"dead":${dead}`,
+  "check": "deliveries are dead",
+  "targets": `"total":500`,
+  "failed": `"count":${OWED / 5 * DELIVERIES_PER_EVENT}`,
+  "dead": `"count":${dead}`,
+  "dead --target absent": `"count":0`,
+  "dead --ids": "1000000",
+  "deliveries --status dead": `"status":"dead"`,
+  "deliveries --status dead --ids": "1000000",
+  "show 80": `"key":"order-20"`,
+  "requeue --dry-run": `"requeued":${dead}`,
+  [`dismiss --fingerprint ${FINGERPRINT} --reason gone --dry-run`]: `"dismissed":${dead}`,
+  "cancel --receiver hooks --reason gone --dry-run": `"cancelled":${deadEvents + OWED}`,
+  "prune --older-than 1s --dry-run": `"events":${SETTLED}`,
+  "prune --older-than 1s --limit 1 --yes": `"events":1,`,
+  "replay --status dead --target customer-4 --yes": `"reopened":${values.dead ? 500 : 100}`,
+  "requeue --limit 1000 --yes": `"requeued":1000`,
+  "dismiss --status dead --reason gone --limit 1000 --yes": `"dismissed":1000`,
+  "--once --limit 100": `"succeeded":100`,
 };
 
-/** Of the deliveries, 5% of the settled are dead and 20% of the owed have failed, each event's with its own error text. */
-function seed(isPostgres: boolean): string[] {
-  const prefix = isPostgres ? "owed." : "owed_";
-  const ms = `(${START_MS} + n * 10)`;
-  const timeOf = (ms: string): string => isPostgres ? `to_timestamp(${ms} / 1000.0)` : `${ms} * 1000`;
-  const at = timeOf(ms);
-  const id = isPostgres
-    ? `(lpad(to_hex(${ms}), 12, '0') || '70008000000000000000')::uuid`
-    : `printf('%08x-%04x-7000-8000-000000000000', ${ms} / 65536, ${ms} % 65536)`;
-  const bytes = (hex: string): string => isPostgres ? `'\\x${hex}'::bytea` : `x'${hex}'`;
-  const rows = `with recursive s (n) as (select 1 union all select n + 1 from s where n < ${SETTLED + OWED}),
-    r (k) as (values (0), (1), (2), (3)),
-    t (i, name, digest) as (values ${TARGETS.map((name, i) => `(${i}, '${name}', ${bytes(targetDigest(name))})`)})`;
-  const status = `case when n > ${SETTLED} then case when n % 5 = 0 then 'failed' else 'pending' end
-    when n % 20 = 0 then 'dead' else 'succeeded' end`;
-  const columns =
-    "id, event_id, receiver_key, target, target_digest, available_at, owed_since, attempts, max_attempts, lapses";
-  const values = `n * 4 + k, ${id}, case k when 0 then 'hooks' else 'receiver-' || ((n * 3 + k) % 59) end,
-    case k when 0 then name else '' end, case k when 0 then digest else ${isPostgres ? "null" : "x''"} end,
-    case ${status} when 'failed' then ${timeOf(`(${ms} + 7200000)`)} else ${at} end, ${at}, 1, 5, 0`;
-  const from = "s join t on i = n / 5 % 500 cross join r";
-  const events =
-    `${rows} insert into ${prefix}events (id, name, version, key, payload, occurred_at, recorded_at, correlation_id)
-    select ${id}, 'placed', 1, 'order-' || n, '{"note":"${"x".repeat(200)}"}', ${at}, ${at}, 'checkout-' || (n / 10)
-    from s`;
-  const deliveries = `${rows} insert into ${prefix}deliveries (${columns}, status, completed_at, last_error)
-    ${isPostgres ? "overriding system value" : ""}
-    select ${values}, ${status}, case when n <= ${SETTLED} then ${at} end,
-      case when ${status} in ('dead', 'failed') then 'Error: timeout for order ' || n end from ${from}`;
-  if (!isPostgres) return [events, `${deliveries} order by 1`];
-  const history = `${rows} insert into owed.history (${columns}, succeeded_at)
-    select ${values}, ${at} from ${from} where ${status} = 'succeeded' order by 1`;
-  return [events, `${deliveries} where ${status} <> 'succeeded' order by 1`, history, "vacuum analyze"];
+/** Runs a page or command in a new process, prints its row, and returns its time. */
+async function measure(row: string, args: string[], expected: string): Promise<number> {
+  if (positionals.length > 0 && !positionals.some((part) => row.includes(part))) return 0;
+  await using child = startProcess(new URL("dashboard_child.ts", import.meta.url), { args });
+  await child.exited;
+  const output = child.stdout.slice(0, -1).join(" ").replaceAll('": ', '":');
+  check(
+    output.includes(expected),
+    `${row} did not print ${expected}: ${output.slice(0, 500)} ${child.stderr.join("\n")}`,
+  );
+  const { ms, megabytes } = JSON.parse(child.stdout.at(-1)!);
+  console.log(`| ${row} | ${shown(ms)} | ${shown(megabytes)} |`);
+  return ms;
 }
 
-async function openStorage(backend: string, cleanup: AsyncDisposableStack): Promise<Storage> {
-  if (backend === "postgres") {
-    const { url } = cleanup.use(await startPostgres(18));
-    const sql = cleanup.adopt(postgres(url, { onnotice: () => {} }), (sql) => sql.end());
-    const storage = postgresStorage(sql);
-    await storage.migrate();
-    for (const statement of seed(true)) await sql.unsafe(statement);
-    // As a running relay would have done.
-    await storage.operations.rememberSuccesses();
-    return storage;
+console.log("| Database | Page or command | Time, ms | Peak memory, MB |\n| - | - | -: | -: |");
+for (const name of databasesNamed(values.database)) {
+  await using server = await startDatabase(name);
+  await using db = await connect(server.url);
+  await db.storage.migrate();
+  const idOf = await storeRows(db, {
+    events: SETTLED + OWED,
+    status: `case when n > ${SETTLED} then case when n % 5 = 0 then 'failed' else 'pending' end
+      when n % ${deadEvery} = 0 then 'dead' else 'succeeded' end`,
+  });
+  for (const [page, query] of Object.entries(pagesOf(idOf))) {
+    const ms = await measure(`${name} | ${page}`, [db.url, "page", query, values.dead ? "1" : "5"], "200");
+    if (ms >= LIMIT_MS && !values.dead) process.exitCode = 1;
   }
-  const client = cleanup.adopt(createClient({ url: cleanup.use(temporaryFile()).url }), (client) => client.close());
-  const storage = libsqlStorage(client);
-  await storage.migrate();
-  await client.batch(seed(false));
-  return storage;
-}
-
-async function measure(backend: string): Promise<void> {
-  await using cleanup = new AsyncDisposableStack();
-  const storage = await openStorage(backend, cleanup);
-  assert.equal((await storage.health()).owed, OWED * 4);
-  const receivers = [
-    receiver(Placed, "hooks", () => {}, { targets: () => TARGETS }),
-    ...RECEIVERS.map((key) => receiver(Placed, key, () => {})),
-  ];
-  const outbox = cleanup.use(createOutbox({ storage, receivers }));
-  const dashboard = createDashboard(outbox, { authorize: () => ({ actor: "bench" }) });
-  const load = async (query: string): Promise<void> => {
-    const response = await dashboard(new Request(`http://localhost/${query}`));
-    const location = response.headers.get("location");
-    if (location) return await load(location);
-    assert.equal(response.status, 200, await response.text());
-  };
-  for (const [name, query] of Object.entries(PAGES)) {
-    const times: number[] = [];
-    for (let round = 0; round < ROUNDS; round++) {
-      const start = performance.now();
-      await load(`?page=${query}`);
-      times.push(performance.now() - start);
-    }
-    console.log(`| ${backend} | ${name} | ${median(times).toFixed(0)} | ${Math.max(...times).toFixed(0)} |`);
-    if (median(times) >= LIMIT_MS) process.exitCode = 1;
+  for (const [line, expected] of Object.entries(COMMANDS)) {
+    await measure(`${name} | owed ${line}`, [db.url, "command", line], expected);
   }
 }
-
-const backends = ["postgres", "libsql"].filter((name) => name === (process.argv[2] ?? name));
-assert.ok(backends.length > 0, "Name postgres or libsql, or nothing for both");
-console.log("| Database | Page | Median, ms | Slowest, ms |\n| - | - | -: | -: |");
-for (const backend of backends) await measure(backend);
