@@ -53,10 +53,18 @@ interface ErrorTemplate {
   readonly numbers: readonly string[];
 }
 
-function templateOf(error: string | null): ErrorTemplate {
+/**
+ * An error's first line, with ones for the digits of each number that is too long to be a status. No rule tells such
+ * numbers apart, so errors that differ only in a numeric id share one result in the cache.
+ */
+function shapeOf(error: string | null): string {
   const [line] = (error ?? "").trimStart().split(/[\r\n]/, 1);
+  return line!.replace(/\d{4,}/g, (digits) => "1".repeat(digits.length));
+}
+
+function templateOf(line: string): ErrorTemplate {
   // An error has one fingerprint, whether or not it was stored with its secrets.
-  const text = applyRules(LEGACY_RULES, removeSecrets(line!)).trim();
+  const text = applyRules(LEGACY_RULES, removeSecrets(line)).trim();
   return { template: text.replace(NUMBER, "#"), numbers: text.match(NUMBER) ?? [] };
 }
 
@@ -70,7 +78,7 @@ function applyRules(rules: readonly Rule[], text: string): string {
  * fingerprint of "HTTP #", which selects every status.
  */
 export function normalised(error: string | null): string {
-  return refine(templateOf(error));
+  return refine(templateOf(shapeOf(error)));
 }
 
 function refine({ template, numbers }: ErrorTemplate): string {
@@ -98,6 +106,11 @@ function mayBeStatus(template: string, at: number): boolean {
 
 const digestOf = memoize((text) => createHash("sha256").update(text).digest("hex").slice(0, 8));
 
+const fingerprintsOf = memoize((shape) => {
+  const legacy = templateOf(shape);
+  return { current: digestOf(refine(legacy)), legacy: digestOf(legacy.template) };
+});
+
 /** Caches recent results, because an incident's errors mostly share a few templates. */
 function memoize<T>(compute: (text: string) => T): (text: string) => T {
   const results = new Map<string, T>();
@@ -109,13 +122,13 @@ function memoize<T>(compute: (text: string) => T): (text: string) => T {
 
 /** Hashes the normalised error to eight hexadecimal digits. */
 export function fingerprintOf(error: string | null): string {
-  return digestOf(normalised(error));
+  return fingerprintsOf(shapeOf(error)).current;
 }
 
 /** Whether a fingerprint selects the error. Accepts those that releases up to 0.2.0 printed. */
 export function hasFingerprint(error: string | null, fingerprint: string): boolean {
-  const legacy = templateOf(error);
-  return digestOf(refine(legacy)) === fingerprint || digestOf(legacy.template) === fingerprint;
+  const { current, legacy } = fingerprintsOf(shapeOf(error));
+  return current === fingerprint || legacy === fingerprint;
 }
 
 /**
