@@ -4,13 +4,14 @@ import { multiple, optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { choice, string } from "@optique/core/valueparser";
-import type { Outbox } from "../../core.ts";
+import { coreOf, type Outbox } from "../../core.ts";
 import {
   type DeliveryPage,
   listDeliveries,
   type ListDeliveriesOptions,
   LISTED_STATUSES,
   type ListedDelivery,
+  matchingIds,
 } from "../../operations/inspect/list_deliveries.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { deliveryIdOption, deliveryIdsOf, oneIdOption, receiverOption } from "../ids.ts";
@@ -84,14 +85,14 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(app.outbox, args.deliveryIds);
     const lists = { statuses: nonEmpty(args.statuses), receivers: nonEmpty(args.receivers), deliveryIds };
     const filters = definedOptions({ ...lists, target, key, eventId, error, fingerprint, since, until, after });
-    const limit = args.limit ?? (onlyIds ? Infinity : DEFAULT_LIMIT);
     await warnUnknownReceivers(app, args.receivers);
-    const { deliveries, next } = await readPages(app.outbox, filters, limit);
+    const { deliveries, next, ids = deliveries.map(({ id }) => id) } = onlyIds && args.limit === undefined
+      ? await readAllIds(app.outbox, filters)
+      : await readPages(app.outbox, filters, args.limit ?? DEFAULT_LIMIT);
     // A deleted event can still have deliveries.
-    const eventIds = eventId !== undefined && deliveries.length === 0 ? [eventId] : [];
+    const eventIds = eventId !== undefined && ids.length === 0 ? [eventId] : [];
     const { code } = await warnUnknownIds(app, { eventIds, deliveryIds: deliveryIds ?? [] });
     if (onlyIds) {
-      const ids = deliveries.map(({ id }) => id);
       if (json || ids.length > 0) await printLines(json ? JSON.stringify(ids) : ids);
       if (next !== null) printNotice(`owed: more deliveries match; add --after ${next}`);
     } else {
@@ -106,8 +107,19 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   });
 }
 
+/** What the command found. With `ids`, the deliveries themselves were not read. */
+interface Found extends DeliveryPage {
+  readonly ids?: string[];
+}
+
+async function readAllIds(outbox: Outbox, options: ListDeliveriesOptions): Promise<Found> {
+  using progress = new ProgressLine("deliveries found");
+  const ids = await matchingIds(coreOf(outbox, "list deliveries"), options, ({ done }) => progress.at(done));
+  return { deliveries: [], next: null, ids };
+}
+
 /** Reads pages until it has `limit` deliveries or none are left. */
-async function readPages(outbox: Outbox, options: ListDeliveriesOptions, limit: number): Promise<DeliveryPage> {
+async function readPages(outbox: Outbox, options: ListDeliveriesOptions, limit: number): Promise<Found> {
   using progress = new ProgressLine("deliveries found");
   const deliveries: ListedDelivery[] = [];
   for (let { after } = options;;) {

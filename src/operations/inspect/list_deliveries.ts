@@ -10,6 +10,7 @@ import type {
 import { byId } from "../../storage/sql/claimed.ts";
 import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
+import type { Progress } from "../../util/progress.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import { requireInteger } from "../../util/validation.ts";
 import {
@@ -147,6 +148,22 @@ export async function storedDeliveries(core: Core, options: ListDeliveriesOption
   return { deliveries, next: rows.length > limit ? deliveries.at(-1)!.id : null };
 }
 
+/** Returns the ids of all that `listDeliveries` would find, newest first. It reads only their ids and errors. */
+export async function matchingIds(
+  core: Core,
+  options: Omit<ListDeliveriesOptions, "limit">,
+  onProgress?: (progress: Progress) => void,
+): Promise<string[]> {
+  requireFingerprint(options.fingerprint, OPERATION);
+  const match = await matchOf(core, options);
+  const ids: string[] = [];
+  for await (const batch of idBatches(core.storage.operations.deliveryLog, match, options, core.clock.now())) {
+    for (const id of batch) ids.push(id);
+    onProgress?.({ done: ids.length });
+  }
+  return ids;
+}
+
 /**
  * Counts what `listDeliveries` would find in each status, at a bounded cost. Null if a filter has no such cost (`key`)
  * or no exact SQL (`error` and `fingerprint`), or if a storage wrapper hides the query.
@@ -207,41 +224,52 @@ function boundOf(time: InstantLike | undefined, option: string): Instant | undef
 
 /**
  * Builds a LIKE pattern that finds the text in any case. The databases agree only on the case of ASCII letters, so
- * other characters become wildcards: "Größe" gives `%gr%e%`. `searchErrors` then removes the false matches.
+ * other characters become wildcards: "Größe" gives `%gr%e%`. `passesErrorFilters` then removes the false matches.
  */
 function patternOf(text: string): string {
   const escaped = text.slice(0, MAX_PATTERN_LENGTH).replaceAll(/[\\%_]/g, "\\$&");
   return `%${escaped.replaceAll(/\P{ASCII}+/gu, "%").toLowerCase()}%`;
 }
 
-/**
- * Applies the error filters to the errors as they are shown, so that a search cannot spell out a stored secret. Returns
- * at least `wanted` rows if that many match.
- */
+/** Returns at least `wanted` rows that pass the error filters, if that many do. */
 async function searchErrors(
   log: StorageDeliveryLog,
   match: DeliverySearch,
-  { error, fingerprint, signal }: ListDeliveriesOptions,
+  options: ListDeliveriesOptions,
   wanted: number,
   now: Instant | undefined,
 ): Promise<ListedDelivery[]> {
-  // Upper case, because the lower case of a Greek sigma depends on its position.
-  const text = error?.toUpperCase() ?? "";
-  const isMatch = (stored: string | null): boolean =>
-    (text === "" || (shownError(stored) ?? "").toUpperCase().includes(text)) &&
-    (fingerprint === undefined || hasFingerprint(stored, fingerprint));
-  const errorLike = match.errorLike ?? (isMatch(null) ? undefined : "%");
   const rows: ListedDelivery[] = [];
-  for await (const errors of log.errors({ ...match, errorLike }, now)) {
-    const matching = new Set([...new Set(errors.map(([, stored]) => stored))].filter(isMatch));
-    const found = errors.filter(([, stored]) => matching.has(stored)).map(([id]) => id).sort((a, b) => byId(b, a));
+  for await (const found of idBatches(log, match, options, now)) {
     for (const ids of batchesOf(found)) {
       // Filters again, because a row may have changed since its error was read.
       const batch = await log.list({ ...match, ids }, ids.length, now);
-      rows.push(...batch.filter(({ lastError }) => isMatch(lastError)));
+      rows.push(...batch.filter(({ lastError }) => passesErrorFilters(lastError, options)));
       if (rows.length >= wanted) return rows;
     }
-    signal?.throwIfAborted();
   }
   return rows;
+}
+
+/** Yields the ids of the matches that pass the error filters, newest first. */
+async function* idBatches(
+  log: StorageDeliveryLog,
+  match: DeliverySearch,
+  options: ListDeliveriesOptions,
+  now: Instant | undefined,
+): AsyncGenerator<string[]> {
+  const passes = (stored: string | null): boolean => passesErrorFilters(stored, options);
+  const errorLike = match.errorLike ?? (passes(null) ? undefined : "%");
+  for await (const errors of log.errors({ ...match, errorLike }, now)) {
+    const matching = new Set([...new Set(errors.map(([, stored]) => stored))].filter(passes));
+    yield errors.filter(([, stored]) => matching.has(stored)).map(([id]) => id).sort((a, b) => byId(b, a));
+    options.signal?.throwIfAborted();
+  }
+}
+
+/** Applies the filters to the error as it is shown, so that a search cannot spell out a stored secret. */
+function passesErrorFilters(stored: string | null, { error, fingerprint }: ListDeliveriesOptions): boolean {
+  // Upper case, because the lower case of a Greek sigma depends on its position.
+  return (!error || (shownError(stored) ?? "").toUpperCase().includes(error.toUpperCase())) &&
+    (fingerprint === undefined || hasFingerprint(stored, fingerprint));
 }

@@ -12,7 +12,7 @@ import {
   requireValidOptions,
 } from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
-import { type ListedDelivery, storedDeliveries } from "../inspect/list_deliveries.ts";
+import { type ListedDelivery, matchingIds, storedDeliveries } from "../inspect/list_deliveries.ts";
 import { isPreviewed } from "./reopen_preview.ts";
 import {
   type ChosenTargets,
@@ -110,7 +110,7 @@ async function select(
 ): Promise<{ eventIds: string[]; chosen: ChosenTargets }> {
   const { receivers, target, deliveryIds, status, fingerprint, since, limit, signal } = options;
   const statuses = status === undefined ? SETTLED : [status];
-  const filter = { statuses, receivers, target, fingerprint, since, limit: BATCH_ROWS, signal };
+  const filter = definedOptions({ statuses, receivers, target, fingerprint, since, signal });
   const core = coreOf(outbox, OPERATION);
   const { registry } = core;
   // Rows that will be skipped must not use up the limit, or repeated calls would never get past them.
@@ -121,18 +121,16 @@ async function select(
       registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
   };
   const rows: Pick<ListedDelivery, "id" | "eventId" | "receiverKey" | "target">[] = [];
-  for (const ids of deliveryIds === undefined ? [undefined] : batchesOf(deliveryIds)) {
-    let after: string | undefined;
-    do {
-      const page = await storedDeliveries(core, definedOptions({ ...filter, deliveryIds: ids, after }));
-      for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts)) {
-        const row = { id, eventId, receiverKey, target };
-        if (isPreviewed(row, options, instantOf(completedAt!, "the completion time"))) rows.push(row);
-      }
-      after = page.next ?? undefined;
-    } while (after !== undefined);
+  const candidates = deliveryIds ?? await matchingIds(core, filter);
+  for (const ids of batchesOf(candidates.toSorted(byId))) {
+    const page = await storedDeliveries(core, { ...filter, deliveryIds: ids, limit: BATCH_ROWS });
+    for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts).reverse()) {
+      const row = { id, eventId, receiverKey, target };
+      if (isPreviewed(row, options, instantOf(completedAt!, "the completion time"))) rows.push(row);
+    }
+    if (limit !== undefined && rows.length >= limit) break;
   }
-  const byEvent = Map.groupBy(rows.sort((a, b) => byId(a.id, b.id)).slice(0, limit), ({ eventId }) => eventId);
+  const byEvent = Map.groupBy(rows.slice(0, limit), ({ eventId }) => eventId);
   return {
     eventIds: [...byEvent.keys()],
     chosen: (eventId, key) => byEvent.get(eventId)!.filter((row) => row.receiverKey === key).map((row) => row.target),

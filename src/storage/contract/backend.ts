@@ -24,7 +24,7 @@ import type { CancelFilter, StorageOperations } from "./operations.ts";
 import type { StoragePauses } from "./pauses.ts";
 import type { NewDelivery } from "./records.ts";
 import type { StorageRouting } from "./routing.ts";
-import type { StorageSamples } from "./samples.ts";
+import type { BackendSamples } from "./samples.ts";
 import { NO_STANDBY, type StorageStandby } from "./standby.ts";
 import type { Migration, Storage, StorageFailover, StorageTransaction } from "./storage.ts";
 import type { StorageTargets } from "./targets.ts";
@@ -77,7 +77,7 @@ export interface Backend<Client = unknown> extends Storage<Client> {
     tableLocks(): Promise<TableLock[]>;
   };
   readonly inbox: Required<StorageInbox>;
-  readonly samples: Required<StorageSamples>;
+  readonly samples: BackendSamples;
   readonly limits: Required<StorageLimits>;
   readonly heartbeats: StorageHeartbeats;
   readonly pauses: StoragePauses;

@@ -128,6 +128,7 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
         where event.id > ${above} and event.id < ${below}`,
     correlatedEvents: (id) => escapedSql`${events} event force index (correlation) where event.correlation_id = ${id}`,
     owed,
+    phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
     failures: (receiverKey) =>
       escapedSql`${deliveries} delivery force index (queue)
         where delivery.phase in ('owed', 'dead', 'orphaned')

@@ -169,6 +169,7 @@ export function postgresDialect(owed: string): Dialect {
       ) event
       where true`,
     owed: sql`${deliveries} delivery where delivery.completed_at is null`,
+    phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
     failures(receiverKey) {
       const selectFailures = (source: Sql, receiver: string): Sql =>
         sql`

@@ -21,7 +21,9 @@ import {
   type StatusInputs,
 } from "./delivery_search.ts";
 import type { Dialect } from "./dialect.ts";
+import { deliveryErrorCounts } from "./error_counts.ts";
 import { dueSince, eventColumnOf, isOfTarget, isScheduled } from "./fragments.ts";
+import { NewestMatches } from "./newest_matches.ts";
 import { Reader } from "./reader.ts";
 import type { Read, Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";
@@ -54,7 +56,12 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
       const rows = await reader.withRunning({
         source: leaseCandidates(db, match),
         now,
-        read: (isRunning) => reader.rows(newestDeliveries(db, match, limit, { isRunning, now })),
+        read: (isRunning) =>
+          new NewestMatches(reader, db, match).page(
+            match.below,
+            limit,
+            (lowestId) => reader.rows(newestDeliveries(db, match, limit, { isRunning, now }, lowestId)),
+          ),
         // A first read for `claimed` would omit the rows with expired leases, so that search always examines them.
         hasExpiredLease: match.statuses?.includes("claimed") ? undefined : (row) => row.hasExpiredLease,
       });
@@ -66,13 +73,15 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
       const reader = readerOf(match);
       // `failed` matches a delivery whether or not it is running.
       const dependsOnLeases = match.statuses?.some((status) => status !== "failed" && isOwedStatus(status));
+      const newest = new NewestMatches(reader, db, match);
       let { below } = match;
-      for (let limit = FIRST_ERROR_BATCH;; limit = await maxErrors()) {
+      for (let limit = FIRST_ERROR_BATCH;; limit = Math.min(4 * limit, await maxErrors())) {
         const read = (isRunning: Sql): Promise<{ id: string; error: string | null }[]> =>
-          reader.manyRows({
-            sql: selectNewest(db, { ...match, below }, limit, { isRunning, now }),
-            columns: { id: text("delivery.id"), error: nullable(text("delivery.last_error")) },
-          });
+          newest.page(below, limit, (lowestId) =>
+            reader.manyRows({
+              sql: selectNewest(db, { ...match, below }, limit, { isRunning, now }, lowestId),
+              columns: { id: text("delivery.id"), error: nullable(text("delivery.last_error")) },
+            }));
         const batch = dependsOnLeases
           ? await reader.withRunning({ source: leaseCandidates(db, match), now, read })
           : await read(IGNORE_LEASES);
@@ -81,6 +90,9 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
         below = batch.map(({ id }) => id).reduce((lowest, id) => byId(lowest, id) < 0 ? lowest : id);
       }
     },
+
+    errorCounts: (receiverKey, batchRows) =>
+      deliveryErrorCounts(new Reader(runner, "summarize the outbox", "byIndexes"), db, receiverKey, batchRows),
 
     async count(match, maxRows, now) {
       const reader = readerOf(match);
@@ -124,7 +136,10 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
       const receiver = db.bytewise("delivery.receiver_key");
       const target = db.grouped("delivery.target");
       const hasReceiver = isOfReceivers(db, match.receiverKeys);
-      const { source } = db.search({ by: "phase", phases: ["owed", ...ENDED] }, hasReceiver);
+      const { source } = db.search(
+        { by: "phase", phases: ["owed", ...ENDED], receiverKeys: match.receiverKeys },
+        hasReceiver,
+      );
       return new Reader(runner, WHAT).manyRows({
         sql: (columns) =>
           sql`
@@ -161,9 +176,10 @@ function newestDeliveries(
   match: DeliverySearch,
   limit: number,
   inputs: StatusInputs,
+  lowestId: string | undefined,
 ): Read<ListedDelivery & { hasExpiredLease: boolean }> {
   return {
-    sql: selectNewest(db, match, limit, inputs),
+    sql: selectNewest(db, match, limit, inputs, lowestId),
     columns: {
       id: text("delivery.id"),
       eventId: text("delivery.event_id"),

@@ -15,12 +15,13 @@ export interface StatusInputs {
 }
 
 /** Chooses the filter that is likely to leave the fewest candidates. */
-export function pathOf({ ids, eventId, key, statuses }: DeliverySearch): SearchPath {
+export function pathOf({ ids, eventId, key, statuses, receiverKeys }: DeliverySearch): SearchPath {
   if (ids !== undefined) return { by: "ids", ids: validIds(ids) };
   if (eventId !== undefined) return { by: "event", eventId };
   if (key !== undefined) return { by: "key", key };
   if (statuses === undefined || statuses.includes("succeeded")) return { by: "scan" };
-  return { by: "phase", phases: statuses.map((status) => isOwedStatus(status) ? "owed" : status as Phase) };
+  const phases = new Set(statuses.map((status) => isOwedStatus(status) ? "owed" : status as Phase));
+  return { by: "phase", phases: [...phases], receiverKeys };
 }
 
 /** Whether a delivery in this status has yet to end. */
@@ -28,15 +29,25 @@ export function isOwedStatus(status: ListedStatus): boolean {
   return status === "scheduled" || OWED.includes(status);
 }
 
-/** The `sql` of a read that selects the `limit` matches with the highest ids. */
+/**
+ * The `sql` of a read that selects the `limit` matches with the highest ids.
+ *
+ * @param lowestId makes the read walk the primary key down to this id, instead of taking the search's path. Only
+ * for a path by phase, because Postgres keeps its successes in another table.
+ */
 export function selectNewest(
   db: Dialect,
   match: DeliverySearch,
   limit: number,
   inputs: StatusInputs,
+  lowestId?: string,
 ): (columns: Sql) => Sql {
-  const condition = isMatch(db, match, inputs);
-  const { source, id } = db.search(pathOf(match), earlyFilterOf(db, match), { condition, limit });
+  const condition = sql`${isMatch(db, match, inputs)} and ${
+    when(lowestId, (id) => sql`delivery.id >= ${db.rowId(id)}`)
+  }`;
+  const { source, id } = lowestId === undefined
+    ? db.search(pathOf(match), earlyFilterOf(db, match), { condition, limit })
+    : { source: db.inKeyOrder("deliveries", "delivery"), id: raw("delivery.id") };
   return (columns) =>
     sql`
       select ${columns}

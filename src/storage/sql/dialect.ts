@@ -21,7 +21,7 @@ export type SearchPath =
   | { readonly by: "ids"; readonly ids: List }
   | { readonly by: "event"; readonly eventId: string }
   | { readonly by: "key"; readonly key: string }
-  | { readonly by: "phase"; readonly phases: readonly Phase[] }
+  | { readonly by: "phase"; readonly phases: readonly Phase[]; readonly receiverKeys: List | undefined }
   | { readonly by: "scan" };
 
 /** Says that a read wants only the `limit` highest ids among the rows that meet a condition on `delivery`. */
@@ -172,6 +172,11 @@ interface RowSources {
   correlatedEvents(correlationId: string): Sql;
   /** Each `delivery` that has not ended. */
   readonly owed: Sql;
+  /**
+   * The entries of a phase's index that a search reads, as `delivery`. Only their `receiver_key` may be read. They may
+   * include other phases and receivers.
+   */
+  phaseEntries(phase: Phase, receiverKeys: List | undefined): Sql;
   /** Each failed, dead or orphaned `delivery` of one receiver, or of all. Postgres provides only some columns. */
   failures(receiverKey: Optional<string>): Sql;
   /** Each dead `delivery` with an ordering key that no operator has unblocked. */
@@ -202,7 +207,7 @@ interface RowSources {
   /** Each owed `message` that blocks one key, with an `order by` of due time and id. */
   messagesOfKey(consumer: string, key: string): Sql;
   /** Each row of a table as `alias`, for a read that sorts by the primary key. */
-  inKeyOrder(table: "dead_messages" | "heartbeats", alias: string): Sql;
+  inKeyOrder(table: "deliveries" | "dead_messages" | "heartbeats", alias: string): Sql;
   /** Each row of any consumer, as `alias`, that meets a condition on its `message_id` or, in `ranks`, its `key`. */
   ofEachConsumer(table: "inbox" | "dead_messages" | "ranks", alias: string, condition: Sql): Sql;
 }

@@ -1,8 +1,9 @@
 import { isEventId } from "../../util/uuid.ts";
-import type { DeliverySample, ErrorCount, ErrorCounts, MessageSample, StorageSamples } from "../contract/samples.ts";
+import type { BackendSamples, DeliverySample, MessageSample } from "../contract/samples.ts";
 import { type ColumnsOf, epochMs, integer, nullable, text } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
-import { statusOf } from "./fragments.ts";
+import { byOwnerAndStatus, type ErrorGroup } from "./error_counts.ts";
+import { endedOrAvailableAt, statusOf } from "./fragments.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";
@@ -12,21 +13,11 @@ const WHAT = "summarize the outbox";
 /** Messages with one error are split by id into this many counts, because the examples are the only links to them. */
 const MESSAGE_EXAMPLES = 20;
 
-/** A group of deliveries or messages with the same error; see `ErrorCount`. */
-interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
-  readonly error: string | null;
-  readonly target: string;
-  readonly count: number;
-  readonly firstMs: number;
-  readonly lastMs: number;
-  readonly exampleId: string;
-}
-
 /**
  * Implements `StorageSamples`. Some results are tuples, because the released contract declares them so.
  * `operations/summaries` names their fields again as it reads them.
  */
-export function samplesOn(runner: Runner): StorageSamples {
+export function samplesOn(runner: Runner): BackendSamples {
   const db = runner.dialect;
   const on = runner.on(WHAT);
   const reader = new Reader(runner, WHAT, "byIndexes");
@@ -70,31 +61,6 @@ export function samplesOn(runner: Runner): StorageSamples {
       return deliveries.map(({ receiverKey, status, sinceMs, lagMs }) => [receiverKey, status, sinceMs, lagMs]);
     },
 
-    /** Counts the failed, dead and orphaned deliveries by receiver, status, error and target. */
-    async deliveryErrors(receiverKey) {
-      const receiver = db.bytewise("delivery.receiver_key");
-      const error = db.grouped("delivery.last_error");
-      const target = db.grouped("delivery.target");
-      const groups = await reader.manyRows<ErrorGroup>({
-        sql: (columns) =>
-          sql`
-            select ${columns}
-            from ${db.failures(receiverKey)}
-            group by ${receiver}, delivery.status, ${error.key}, ${target.key}`,
-        columns: {
-          owner: text(receiver),
-          status: text("delivery.status"),
-          error: nullable(text(error.value)),
-          target: text(target.value),
-          count: integer("count(*)"),
-          firstMs: epochMs(`min(${endedOrAvailableAt("delivery")})`),
-          lastMs: epochMs(`max(${endedOrAvailableAt("delivery")})`),
-          exampleId: text("max(delivery.id)"),
-        },
-      });
-      return byOwnerAndStatus(groups);
-    },
-
     /** Counts the failed and dead messages by consumer, status and error; see also `MESSAGE_EXAMPLES`. */
     async messageErrors() {
       const consumer = db.bytewise("failure.consumer");
@@ -117,6 +83,14 @@ export function samplesOn(runner: Runner): StorageSamples {
         },
       });
       return byOwnerAndStatus(groups);
+    },
+
+    async countFailedMessages() {
+      const [messages] = await reader.rows({
+        sql: (columns) => sql`select ${columns} from (${failedMessages(db)}) failure`,
+        columns: { count: integer("count(*)") },
+      });
+      return messages!.count;
     },
 
     /**
@@ -204,22 +178,6 @@ export function samplesOn(runner: Runner): StorageSamples {
         },
       }),
   };
-}
-
-function byOwnerAndStatus(groups: readonly ErrorGroup[]): ErrorCounts[] {
-  const collected = Map.groupBy(groups, ({ owner, status }) => `${status} ${owner}`);
-  return Array.from(collected.values(), (members) => {
-    const { owner, status } = members[0]!;
-    return { owner, status, errors: members.map(errorCountOf) };
-  });
-}
-
-function errorCountOf({ error, target, count, firstMs, lastMs, exampleId }: ErrorGroup): ErrorCount {
-  return [error, target, count, firstMs, lastMs, exampleId];
-}
-
-function endedOrAvailableAt(delivery: string): string {
-  return `coalesce(${delivery}.completed_at, ${delivery}.available_at)`;
 }
 
 function deliveryColumns(delivery: string): ColumnsOf<DeliverySample> {

@@ -51,12 +51,14 @@ export function sqliteDialect(names: Names): Dialect {
     return sql`${deliveries} delivery where true`;
   }
 
-  /** One row source for each index that holds some of these phases. */
-  function sourcesOfPhases(phases: readonly Phase[]): Sql[] {
-    const statuses = phases.filter((phase) => phase !== "owed");
-    const endedInStatuses = sql`${ended} and ${isOneOf("delivery.status", statuses)}`;
-    if (!phases.includes("owed")) return [endedInStatuses];
-    return statuses.length === 0 ? [owed] : [owed, endedInStatuses];
+  /** Listing the receivers lets SQLite seek each one's rows in the status, and skip those in any other. */
+  function phaseEntries(phase: Phase, receiverKeys: List | undefined): Sql {
+    if (phase === "owed") return owed;
+    const isOfReceivers = receiverKeys ? isOneOf("delivery.receiver_key", receiverKeys) : sql`delivery.receiver_key in (
+      with recursive ${raw(receiversWith(tables, "active_receivers", ["ended"]))}
+      select receiver_key from active_receivers
+    )`;
+    return sql`${ended} and ${isOfReceivers} and delivery.status = ${phase}`;
   }
 
   /**
@@ -81,7 +83,7 @@ export function sqliteDialect(names: Names): Dialect {
         return inIdOrder([ofEvents(eventIds)], earlyFilter);
       }
       case "phase":
-        return inIdOrder(sourcesOfPhases(path.phases), earlyFilter);
+        return inIdOrder(path.phases.map((phase) => phaseEntries(phase, path.receiverKeys)), earlyFilter);
       case "scan":
         return sql`${deliveries} delivery not indexed where true`;
     }
@@ -171,6 +173,7 @@ export function sqliteDialect(names: Names): Dialect {
         : sql`${events} event where event.id > ${above} and event.id < ${below}`,
     correlatedEvents: (id) => sql`${events} event where event.correlation_id = ${id}`,
     owed,
+    phaseEntries,
     // Listing the receivers lets SQLite seek each one's dead and orphaned rows, and skip its cancelled ones.
     failures(receiverKey) {
       const keys = sql`

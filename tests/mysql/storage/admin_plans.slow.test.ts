@@ -53,6 +53,10 @@ const BOUNDED: Calls = {
   ended: ({ operations }) => operations.ended({ status: "dead", limit: 5 }),
   "ended of a receiver": ({ operations }) => operations.ended({ status: "dead", receiverKey: "mail", limit: 5 }),
   "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
+  "a page of a rare status": ({ operations }) =>
+    operations.deliveryLog!.list({ statuses: ["dead"], below: String(3 * MANY) }, 5),
+  "a page of a common status": ({ operations }) =>
+    operations.deliveryLog!.list({ statuses: ["pending"], below: String(2.5 * MANY) }, 5),
   "failed of a receiver": ({ operations }) => operations.failed({ receiverKey: "mail", limit: 5 }),
   "retryable near the end": ({ operations }) => {
     const after = { receiverKey: "stock", availableAt: NOW, id: String(3 * MANY - 20) };

@@ -106,6 +106,19 @@ for (const { version, url } of postgresUrls()) {
         assert.deepEqual([named.indexes, named.count], [["deliveries_pkey", "events_pkey"], 500]);
       });
 
+      it(`a page of a common status does not read the other pages, ${when}`, async () => {
+        await sql.unsafe(statistics ? CLIENT : RELAY);
+        const [{ id }] = await sql.unsafe(
+          `select id::text from ${place.schema}.deliveries delivery where status = 'dead' order by delivery.id offset 20000 limit 1`,
+        ) as unknown as [{ id: string }];
+        const statements = await dryRunAll(place.url, place.schema, async ({ operations }) => {
+          assert.equal((await operations.deliveryLog.list({ statuses: ["dead"], below: id }, 20)).length, 20);
+        });
+        let count = 0;
+        for (const statement of statements) count += (await read(statement)).count;
+        assert.ok(count <= 2000, `it read ${count} rows for 20`);
+      });
+
       it(`an announcement reads one row for each receiver with orphans, ${when}`, async () => {
         await sql.unsafe(CLIENT);
         const announcement = { app: "shop", release: "", receivers: ["adead", "borphaned", "x"], findsOrphans: true };

@@ -299,7 +299,14 @@ export function pageTests(backend: Backend): void {
         const body = new TextEncoder().encode(JSON.stringify({ event_id: id, version: 1, payload: { id } }));
         await receiveMessage(billing, { topic: "orders", id, key: null, headers: {}, body });
       }
-      assert.match(await shop.read(""), /4 parked or dead messages/);
+      {
+        // The overview counts the messages without reading their errors.
+        const samples = shop.outbox.storage.samples!;
+        using restore = new DisposableStack();
+        restore.adopt(samples.messageErrors!, (original) => samples.messageErrors = original);
+        samples.messageErrors = () => assert.fail("read the errors");
+        assert.match(await shop.read(""), /4 parked or dead messages/);
+      }
       assert.match(await shop.read("failures"), /Dead billing 2 messages .* Parked billing 1 message/);
       const sampled = await shop.outbox.storage.samples!.messages(2);
       assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);

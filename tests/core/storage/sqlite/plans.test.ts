@@ -114,6 +114,24 @@ describe("libSQL: plans", () => {
     assert.doesNotMatch(steps, /TEMP B-TREE|SCAN owed_events/);
   });
 
+  it("a search walks the primary key for a common status, and seeks a rare one in its index", async () => {
+    await using given = await GivenFile.migrated();
+    const client = given.client();
+    await fire(given.storage(client), 1_000, "r0");
+    await client.execute("update owed_deliveries set status = iif(id <= 3, 'orphaned', 'dead'), completed_at = 1");
+    const search = async (status: "dead" | "orphaned") => {
+      const plans = await libsqlPlansOf(
+        client,
+        ({ operations }) => operations.deliveryLog.list({ statuses: [status], below: "500" }, 20),
+      );
+      for (const steps of plans) assertTargeted(status, steps);
+      return plans.at(-1)!.join();
+    };
+    assert.match(await search("dead"), /owed_deliveries USING INTEGER PRIMARY KEY \(rowid>\? AND rowid<\?\)/);
+    assert.doesNotMatch(await search("dead"), /owed_deliveries_ended/);
+    assert.match(await search("orphaned"), /owed_deliveries_ended \(receiver_key=\? AND status=\?/);
+  });
+
   it("cancelling by key starts at the owed deliveries or, with their index, at the key's events", async () => {
     await using given = await GivenFile.migrated();
     const client = given.client();

@@ -8,12 +8,19 @@ import {
   type ListDeliveriesOptions,
   type Outbox,
   PermanentFailure,
+  type Receiver,
   receiver,
+  replayDeliveries,
   retryNow,
   showEvent,
+  type Storage,
 } from "../../../../mod.ts";
+import { coreOf } from "../../../../src/core.ts";
+import { deliveryErrors } from "../../../../src/operations/summaries/errors.ts";
+import { completeStorage } from "../../../../src/storage/contract/backend.ts";
+import type { BackendDeliveryLog } from "../../../../src/storage/contract/delivery_log.ts";
 import { fingerprintOf } from "../../../../src/operations/shared/fingerprint.ts";
-import { LISTED_STATUSES, type ListedStatus } from "../../../../src/operations/inspect/list_deliveries.ts";
+import { LISTED_STATUSES, type ListedStatus, matchingIds } from "../../../../src/operations/inspect/list_deliveries.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 
@@ -47,7 +54,87 @@ async function oneOfEachStatus(given: Given): Promise<{ outbox: Outbox; eventId:
   return { outbox, eventId: eventId! };
 }
 
+/** Stores three deliveries for each of `count` events, and kills those whose position from the oldest is chosen. */
+async function someDead(given: Given, count: number, isDead: (position: number) => boolean): Promise<Receiver[]> {
+  const receivers = [onOrder("stock"), onOrder("hooks", () => {}, { targets: () => ["acme", "zeta"] })];
+  await given.fire(given.outbox(receivers), ...upTo(count).map(order));
+  const ids = (await given.rows()).map(({ id }) => id).filter((_, position) => isDead(position));
+  await given.database.query(`update ${given.database.table("deliveries")}
+    set status = 'dead', completed_at = owed_since, last_error = concat('Error: timeout for order ', id)
+    where id in (${ids})`);
+  return receivers;
+}
+
+/** A storage in which some of the searches are replaced. */
+function withSearches(given: Given, replace: (log: BackendDeliveryLog) => Partial<BackendDeliveryLog>): Storage {
+  const { operations } = completeStorage(given.storage);
+  const deliveryLog = { ...given.storage.operations.deliveryLog!, ...replace(operations.deliveryLog) };
+  return given.changed({ operations: Object.create(operations, { deliveryLog: { value: deliveryLog } }) });
+}
+
 export const listDeliveriesCases: Cases = {
+  "pages through a common status, across gaps of any length": async (given) => {
+    const gaps = [[0, 5], [60, 150], [170, 180], [200, 230], [297, 300]] as const;
+    const outbox = given.outbox(await someDead(given, 100, (n) => !gaps.some(([from, to]) => n >= from && n < to)));
+    const rows = (await given.rows()).reverse();
+    const dead = rows.filter(({ status }) => status === "dead");
+    const searches: [ListDeliveriesOptions, typeof rows][] = [
+      [{ statuses: ["dead"] }, dead],
+      [{ statuses: ["dead"], receivers: ["stock"] }, dead.filter(({ receiverKey }) => receiverKey === "stock")],
+      [{ statuses: ["dead"], target: "acme" }, dead.filter(({ target }) => target === "acme")],
+      [{ statuses: ["dead"], target: "absent" }, []],
+      [{ statuses: ["pending", "failed", "orphaned"] }, rows.filter(({ status }) => status === "pending")],
+    ];
+    for (const [filters, expected] of searches) {
+      const ids = expected.map(({ id }) => id);
+      assert.deepEqual((await pages(outbox, { ...filters, limit: 4 })).flat(), ids, JSON.stringify(filters));
+      assert.deepEqual(await matchingIds(coreOf(outbox, "list"), filters), ids, JSON.stringify(filters));
+    }
+  },
+
+  "groups errors a batch at a time, with the same result for any size of batch": async (given) => {
+    const receivers = await someDead(given, 40, (n) => n % 10 !== 0);
+    const sizes: number[] = [];
+    const storage = withSearches(given, (log) => ({
+      async *errorCounts(receiverKey) {
+        for await (const batch of log.errorCounts(receiverKey, 7)) {
+          sizes.push(batch.flatMap(({ errors }) => errors).length);
+          yield batch;
+        }
+      },
+    }));
+    // Which rows stand for a group is open when they died at the same time.
+    const totalsOf = async (outbox: Outbox) =>
+      (await deliveryErrors(coreOf(outbox, "group"))).groups.map(({ error: _, examples, targets, ...totals }) => (
+        { ...totals, examples: examples.length, targets: targets.map(({ target, count }) => [target, count]) }
+      ));
+    const totals = await totalsOf(given.outbox(receivers, { storage }));
+    assert.deepEqual(sizes, [...Array(15).fill(7), 3]);
+    assert.deepEqual(totals.map(({ owner, count, examples }) => [owner, count, examples]), [["hooks", 72, 20], [
+      "stock",
+      36,
+      20,
+    ]]);
+    assert.deepEqual(totals, await totalsOf(given.outbox(receivers)));
+  },
+
+  "a replay with a limit reads only the oldest batch in full": async (given) => {
+    const receivers = await someDead(given, 400, () => true);
+    let read = 0;
+    const storage = withSearches(given, (log) => ({
+      async list(...args) {
+        const rows = await log.list(...args);
+        read += rows.length;
+        return rows;
+      },
+    }));
+    assert.deepEqual(await replayDeliveries(given.outbox(receivers, { storage }), { status: "dead", limit: 2 }), {
+      reopened: 2,
+    });
+    assert.equal(read, 500);
+    assert.deepEqual((await given.rows()).slice(0, 3).map(({ status }) => status), ["pending", "pending", "dead"]);
+  },
+
   "pages newest first, without an empty last page": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     await given.fire(outbox, ...upTo(4).map(order));

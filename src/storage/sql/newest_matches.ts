@@ -1,0 +1,89 @@
+/**
+ * Chooses how a search by status finds its newest matches.
+ *
+ * The indexes of the statuses start with the receiver, so the highest ids are known only after reading every entry.
+ * That suits a rare status and a first page, but paging through a common status would take quadratic time. Its next
+ * matches are usually among the rows that follow the cursor in the primary key, so a later page looks there first. It
+ * widens that window for as long as the window is much smaller than the index.
+ */
+import type { DeliverySearch } from "../contract/delivery_log.ts";
+import { idCursor } from "../contract/keys.ts";
+import { integer, text } from "./columns.ts";
+import { isOfReceivers, pathOf } from "./delivery_search.ts";
+import type { Dialect } from "./dialect.ts";
+import type { Reader } from "./reader.ts";
+import { joined, sql } from "./template.ts";
+
+/** An index with fewer entries than this for each row of a window is read instead. */
+const ENTRIES_PER_ROW = 4;
+
+/** Reads one page of a search, or several in turn. */
+export class NewestMatches {
+  readonly #reader: Reader;
+  readonly #db: Dialect;
+  readonly #match: DeliverySearch;
+  /** The index has had at least this many entries, so later pages need not count them again. */
+  #knownEntries = 0;
+
+  constructor(reader: Reader, db: Dialect, match: DeliverySearch) {
+    this.#reader = reader;
+    this.#db = db;
+    this.#match = match;
+  }
+
+  /**
+   * Returns the result of one call of `read`, so the rows are from one snapshot.
+   *
+   * @param read reads up to `limit` matches below the id `below`; see `selectNewest` for its argument
+   * @param countOf how many matches a result stands for
+   */
+  async page<Row>(
+    below: string | undefined,
+    limit: number,
+    read: (lowestId?: string) => Promise<Row[]>,
+    countOf: (rows: readonly Row[]) => number = (rows) => rows.length,
+  ): Promise<Row[]> {
+    if (below === undefined) return await read();
+    for (let size = 2 * limit; await this.#hasEntries(ENTRIES_PER_ROW * size); size *= 4) {
+      const lowestId = await this.#endOfWindow(below, size);
+      const rows = await read(lowestId ?? "0");
+      if (lowestId === undefined || countOf(rows) === limit) return rows;
+    }
+    return await read();
+  }
+
+  /** Whether the search would read at least this many entries of the statuses' indexes. */
+  async #hasEntries(count: number): Promise<boolean> {
+    const path = pathOf(this.#match);
+    if (path.by !== "phase" || path.phases.length === 0) return false;
+    if (count <= this.#knownEntries) return true;
+    const { receiverKeys } = this.#match;
+    const entries = path.phases.map((phase) =>
+      sql`select 1 as entry from ${this.#db.phaseEntries(phase, receiverKeys)} and ${
+        isOfReceivers(this.#db, receiverKeys)
+      }`
+    );
+    const [counted] = await this.#reader.rows({
+      sql: (columns) => sql`select ${columns} from (${joined(entries, " union all ")} limit ${count}) entries`,
+      columns: { entries: integer("count(*)") },
+    });
+    this.#knownEntries = counted!.entries;
+    return count <= this.#knownEntries;
+  }
+
+  /** The id at which the next `size` deliveries end. Undefined if there are no more than that. */
+  async #endOfWindow(below: string, size: number): Promise<string | undefined> {
+    const db = this.#db;
+    const [end] = await this.#reader.rows({
+      sql: (columns) =>
+        sql`
+          select ${columns}
+          from ${db.inKeyOrder("deliveries", "delivery")}
+            and delivery.id < ${db.rowId(idCursor(below))}
+          order by delivery.id desc
+          limit 1 offset ${size}`,
+      columns: { id: text("delivery.id") },
+    });
+    return end?.id;
+  }
+}
