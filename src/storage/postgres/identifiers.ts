@@ -41,10 +41,14 @@ export function commented(sql: string): string {
   return sql.replaceAll(/[\r\n]/g, "$&-- ");
 }
 
+/** Quotes a parameter, for a message that cannot carry any. */
+export function literalOf(parameter: string | number | null): string {
+  return parameter === null ? "null" : literal(String(parameter));
+}
+
 /** Replaces a statement's parameters with literals. */
 export function withLiterals(text: string, parameters: readonly (string | number | null)[]): string {
-  const literals = parameters.map((value) => value === null ? "null" : literal(String(value)));
-  const { fragments, values } = splitAtPlaceholders(text, literals);
+  const { fragments, values } = splitAtPlaceholders(text, parameters.map(literalOf));
   return String.raw({ raw: fragments }, ...values);
 }
 

@@ -243,7 +243,16 @@ export class Connections<Tx> {
     parameters: readonly Parameter[],
     commit: CommitMode = "synchronous",
   ): Promise<readonly Row[]> {
-    if (this.#relayPools === null) return await this.onWorkPool(what, statement, parameters);
+    if (this.#relayPools === null) {
+      if (this.prepare === false) return await this.onWorkPool(what, statement, parameters);
+      const { deadlineMs } = this;
+      return await this.#single(
+        what,
+        statement,
+        deadlineMs,
+        (pool) => pool.runPinned(statement, parameters, deadlineMs),
+      );
+    }
     if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);
     const work = this.#work;
     try {
@@ -269,16 +278,25 @@ export class Connections<Tx> {
    * Runs any other single statement, unprepared because it is rare or its plan depends on the data. It may still
    * execute after a timeout; use `runWrite` where that is unacceptable.
    */
-  async onWorkPool(
+  onWorkPool(
     what: string,
     statement: Statement,
     parameters: readonly Parameter[],
     deadlineMs: number = this.deadlineMs,
   ): Promise<readonly Row[]> {
+    return this.#single(what, statement, deadlineMs, (pool) => pool.run(statement, parameters, false, deadlineMs));
+  }
+
+  /** Sends one statement on the work pool. */
+  async #single(
+    what: string,
+    statement: Statement,
+    deadlineMs: number,
+    send: (pool: LimitedClient<Tx>) => Promise<readonly Row[]>,
+  ): Promise<readonly Row[]> {
     if (this.standby.isGuarding && mayWrite(statement)) await this.standby.admitWrite(what);
     const pool = this.#work;
-    const run = () =>
-      withDeadline(pool.run(statement, parameters, false, deadlineMs), deadlineMs, () => this.#isFull(pool));
+    const run = () => withDeadline(send(pool), deadlineMs, () => this.#isFull(pool));
     try {
       return await this.#whileUsing(pool, () => retryStaleSession(() => retrySerializationFailure(run)));
     } catch (error) {

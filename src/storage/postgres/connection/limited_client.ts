@@ -65,6 +65,13 @@ export class LimitedClient<Tx> implements Client<Tx> {
     return this.#request(this.#waitingStatements, send, isConnectionLimit);
   }
 
+  runPinned(statement: Statement, parameters: readonly Parameter[], timeoutMs: number): Promise<readonly Row[]> {
+    const client = this.#client;
+    if (client.runPinned === undefined) return this.run(statement, parameters, false, timeoutMs);
+    const send = () => client.runPinned!(statement, parameters, timeoutMs);
+    return this.#request(this.#waitingStatements, send, isConnectionLimit);
+  }
+
   transaction<R>(work: (tx: Begun<Tx>) => Promise<R>, timeoutMs?: number, first?: FirstStatement): Promise<R> {
     let hasBegun = false;
     const send = () => this.#client.transaction((tx) => (hasBegun = true, work(tx)), timeoutMs, first);

@@ -19,6 +19,7 @@ import {
   isStalePlan,
   isStartupOptionError,
 } from "../drivers/errors.ts";
+import { PIN_SESSION } from "../drivers/pinned_plans.ts";
 import { MAY_SKIP_FLUSH } from "../statements/fragments/session.ts";
 import { query, runOn, statement } from "../statements/statement.ts";
 import type { PoolSizes } from "./pool_sizes.ts";
@@ -26,13 +27,8 @@ import { retrySerializationFailure } from "./retry.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { RELAY_LOCK_TIMEOUT } from "../drivers/startup_options.ts";
 
-/**
- * Pins the query plans. Plans made from an empty table or stale statistics, or JIT-compiled on each run, make a claim
- * many times slower. A generic plan also saves planning each claim.
- */
-const PINNED =
-  "-c plan_cache_mode=force_generic_plan -c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off " +
-  "-c default_transaction_isolation=read\\ committed -c statement_timeout=30000";
+/** The start-up options of the pools' sessions. */
+const PINNED = `${PIN_SESSION} -c default_transaction_isolation=read\\ committed -c statement_timeout=30000`;
 
 /** Shows whether the start-up options reached the server. Some poolers drop them without an error. */
 const CHECK_PINNED = statement({

@@ -7,6 +7,8 @@ export interface Statement {
   readonly text: string;
   /** The names of the result columns, in order. Prisma 8 returns only the columns that are named here. */
   readonly columnNames?: readonly string[] | undefined;
+  /** Whether its parameters hold none of the application's data, and so may appear in SQL text, which gets logged. */
+  readonly mayInline?: boolean | undefined;
 }
 
 /** A bind parameter. Instants, arrays and JSON are passed as text. */
@@ -15,7 +17,7 @@ export type Parameter = string | number | null;
 /** A row as an array, which the user's column name transforms cannot affect. */
 export type Row = readonly unknown[];
 
-/** Whether to prepare a statement. Null uses the client's setting. */
+/** Whether to prepare a statement. Null uses the client's setting, or with `pg` does so where that is safe. */
 export type Prepare = boolean | null;
 
 /** The arguments of a transaction's first statement, which a driver may send together with BEGIN. */
@@ -113,6 +115,11 @@ export interface Client<Tx> extends Session {
     prepare: Prepare,
     timeoutMs?: number,
   ): Promise<readonly Row[]>;
+  /**
+   * Like `run`, for a relay's statement on a pool whose sessions belong to the application. Prepares it only if its plan
+   * can be pinned without changing the session. Absent if the driver cannot do that in one round trip.
+   */
+  runPinned?(statement: Statement, parameters: readonly Parameter[], timeoutMs: number): Promise<readonly Row[]>;
   /**
    * Begins at READ COMMITTED, commits when the work resolves, rolls back when it throws. `timeoutMs` is for BEGIN.
    * Unless `firstRows` is set, the work must run `first` itself.

@@ -3,7 +3,7 @@
  * transaction API, so this file checks connections out of the pool and sends BEGIN, COMMIT and savepoints itself.
  */
 import { withDeadline } from "../../connection/deadline.ts";
-import { isAborted, mentionsReadOnly, Uncommitted } from "./errors.ts";
+import { isAborted, isPreparedElsewhere, mentionsReadOnly, Uncommitted } from "./errors.ts";
 import { quoted, withLiterals } from "../identifiers.ts";
 import { settlesWithin } from "./timers.ts";
 import {
@@ -19,9 +19,12 @@ import {
   type Statement,
   withoutSecret,
 } from "./client.ts";
+import { BACKEND_PID, preparedOn } from "./pg_prepared.ts";
+import { PIN_TRANSACTION } from "./pinned_plans.ts";
 import { checkPgClient, checkPgPool } from "./private_members.ts";
 import { isStaleStatement } from "../../connection/driver_errors.ts";
 import { withStartupOptions } from "./startup_options.ts";
+import { isError } from "../../../util/realm.ts";
 import { acceptSimulatedTransaction } from "../../../util/simulated_transactions.ts";
 
 interface PgResult {
@@ -123,12 +126,10 @@ export function configurePg(pool: PgPool<never>, startup: string | undefined, li
 /** The last queued query of each of the driver's connections; `pg` deprecates queueing inside the client. */
 const lastQueries: WeakMap<PgConnection, Promise<unknown>> = new WeakMap();
 
-async function enqueueQuery(on: PgConnection, query: object): Promise<PgResult> {
-  if (isPgPool(on)) return await on.query(query);
+async function enqueue(on: PgConnection, send: () => Promise<PgResult>): Promise<PgResult> {
+  if (isPgPool(on)) return await send();
   const before = lastQueries.get(on);
-  const request: Promise<PgResult> = before === undefined
-    ? Promise.resolve(on.query(query))
-    : before.then(() => on.query(query), () => on.query(query));
+  const request: Promise<PgResult> = before === undefined ? Promise.resolve(send()) : before.then(send, send);
   lastQueries.set(on, request);
   try {
     return await request;
@@ -146,13 +147,82 @@ async function run(
 ): Promise<readonly Row[]> {
   const query = { text: statement.text, values, rowMode: "array", types: TEXT, query_timeout: timeoutMs };
   // Without parameters it may be several commands in one message, which cannot be prepared.
-  const isPrepared = prepare === true && values.length > 0;
-  const result = await enqueueQuery(on, isPrepared ? { ...query, name: statement.name } : query);
-  return result.rows;
+  const wanted = values.length > 0 && prepare;
+  const prepared = preparedOn(on);
+  if (prepared === undefined) {
+    return (await enqueue(on, () => on.query(wanted ? { ...query, name: statement.name } : query))).rows;
+  }
+  const { rows } = await enqueue(on, async () => {
+    const name = prepared.nameOf(statement, wanted);
+    let result: PgResult;
+    try {
+      result = await on.query(name === undefined ? query : { ...query, name });
+    } catch (error) {
+      if (name === undefined) throw error;
+      prepared.onError(error);
+      if (!isNameReused(error)) throw error;
+      prepared.stop();
+      result = await on.query(query);
+    }
+    prepared.observe(statement, result.rows);
+    return result;
+  });
+  return rows;
+}
+
+/** Whether the driver sent nothing, because a name had another text before. A tracer may add a comment to each. */
+function isNameReused(error: unknown): boolean {
+  return isError(error) && error.message.startsWith("Prepared statements must be unique");
+}
+
+/** Sends several commands in one message, and returns the last result. A wrapper may return no other. */
+async function runScript(on: PgConnection, text: string, timeoutMs?: number): Promise<PgResult> {
+  const query = { text, rowMode: "array", types: TEXT, query_timeout: timeoutMs };
+  const results: PgResult | PgResult[] = await enqueue(on, () => on.query(query));
+  return Array.isArray(results) ? results.at(-1) : results;
+}
+
+/** Whether a prepared statement was refused before it ran, and would work unprepared. */
+function isUnusable(error: unknown): boolean {
+  return isPreparedElsewhere(error) || isStaleStatement(error);
+}
+
+/**
+ * See `Client.runPinned`. The commands of one message share a transaction, with which the settings end. The statement
+ * has a name that is used only here, so each plan that the server makes for it is made under them.
+ */
+async function runPinned<Tx>(
+  pool: PgPool<Tx>,
+  statement: Statement,
+  parameters: readonly Parameter[],
+  timeoutMs: number | undefined,
+): Promise<readonly Row[]> {
+  if (!statement.mayInline) return await run(pool, statement, parameters, false, timeoutMs);
+  const connection = await pool.connect() as PgPoolConnection;
+  const use = guardCheckout(connection);
+  const prepared = preparedOn(connection);
+  let isSound = false;
+  try {
+    if (prepared?.isCheckDue) await run(connection, BACKEND_PID, [], false, timeoutMs);
+    // In a transaction, such as a test's, the settings would outlast the message.
+    const execution = statusOf(connection) === "T" ? undefined : prepared?.executionOf(statement, parameters);
+    const result = execution === undefined
+      ? undefined
+      : await runScript(connection, `${PIN_TRANSACTION}; ${execution}`, timeoutMs).catch((error) => {
+        if (!isUnusable(error)) throw error;
+        prepared!.onError(error);
+      });
+    const rows = result?.rows ?? await run(connection, statement, parameters, false, timeoutMs);
+    isSound = true;
+    return rows;
+  } finally {
+    // Like `pool.query`, closes the connection of a failed statement.
+    use.end(!isSound);
+  }
 }
 
 async function execute(on: PgConnection, text: string): Promise<PgResult> {
-  return await enqueueQuery(on, { text });
+  return await enqueue(on, () => on.query({ text }));
 }
 
 /** The current checkout of each connection of a storage's pool. */
@@ -222,18 +292,22 @@ export function adaptPg<Tx>(pool: PgPool<Tx>): Client<Tx> {
     pool.on("connect", (connection: PgPoolConnection) => void connection.on("error", () => {}));
     pool.on("acquire", (connection: object) => {
       checkPgClient(connection);
+      preparedOn(connection)?.belongsTo(pool);
       checkouts.set(connection, { pool });
     });
     pool.on("release", (_error: unknown, connection: object) => checkouts.delete(connection));
     pool.on("remove", (connection: object) => checkouts.delete(connection));
   }
   const options = pool.options as Options;
+  // A timeout that the user has set stays in force.
+  const ownTimeout = (timeoutMs: number | undefined) => options.query_timeout ? undefined : timeoutMs;
   return {
     max: Number(options.max ?? 10),
     address: addressOf(options),
-    // The pool closes the connection of a failed query. A timeout that the user has set stays in force.
+    // The pool closes the connection of a failed query.
     run: (statement, parameters, prepare, timeoutMs) =>
-      run(pool, statement, parameters, prepare, options.query_timeout ? undefined : timeoutMs),
+      run(pool, statement, parameters, prepare, ownTimeout(timeoutMs)),
+    runPinned: (statement, parameters, timeoutMs) => runPinned(pool, statement, parameters, ownTimeout(timeoutMs)),
     transaction: (work, timeoutMs, first) => begin(pool, work, timeoutMs, first),
     evictSilent: (timeoutMs) =>
       Promise.allSettled(
@@ -287,19 +361,31 @@ interface BeginResult {
 }
 
 /**
- * Sends BEGIN, and in the same message a first statement that is not to be prepared. The server skips the rest of a
- * message after an error, so the statement cannot autocommit if BEGIN fails or is cancelled.
+ * Sends BEGIN, and in the same message a first statement. The server skips the rest of a message after an error, so the
+ * statement cannot autocommit if BEGIN fails or is cancelled.
  */
 async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<BeginResult> {
-  const [statement, parameters = [], prepare] = first ?? [];
-  if (statement === undefined || prepare === true) {
-    return { isSimulated: (await execute(on, BEGIN))?.command === "SAVEPOINT" };
+  const prepared = preparedOn(on);
+  if (prepared?.isCheckDue) await run(on, BACKEND_PID, [], false);
+  if (first === undefined) return { isSimulated: (await execute(on, BEGIN))?.command === "SAVEPOINT" };
+  const [statement, parameters, prepare] = first;
+  const execution = prepare === false ? undefined : prepared?.executionOf(statement, parameters);
+  let result: PgResult;
+  try {
+    result = await runScript(on, `${BEGIN}; ${execution ?? withLiterals(statement.text, parameters)}`);
+  } catch (error) {
+    if (execution === undefined || !isUnusable(error)) throw error;
+    prepared!.onError(error);
+    await execute(on, "rollback");
+    return await sendBegin(on, [statement, parameters, false]);
   }
-  const text = `${BEGIN}; ${withLiterals(statement.text, parameters)}`;
-  const results: PgResult & { readonly 1?: PgResult } = await enqueueQuery(on, { text, rowMode: "array", types: TEXT });
-  // A wrapper may return only the last result, or replace the whole message because it starts with BEGIN.
-  const { command, rows } = results[1] ?? results;
-  return { isSimulated: command === "SAVEPOINT", firstRows: command === "SELECT" ? rows : undefined };
+  if (result.command === "SELECT") {
+    prepared?.observe(statement, result.rows);
+    return { isSimulated: false, firstRows: result.rows };
+  }
+  // A wrapper has replaced the whole message, because it starts with BEGIN.
+  prepared?.stop();
+  return { isSimulated: result.command === "SAVEPOINT" };
 }
 
 /** Resolves only if the server has committed, or has released the savepoint of a simulated transaction. */

@@ -168,6 +168,8 @@ export function fireStatements(owed: string) {
         // A standby cannot assign transaction ids.
         transactionId: nullable(text("case when not pg_is_in_recovery() then pg_current_xact_id() end")),
         databaseId: nullable(text(DATABASE_ID)),
+        // Shows whether a `pg` connection may prepare.
+        pid: text("pg_backend_pid()"),
         newMark: nullable(
           text(`case when not ${isInMarkedTransaction(mark)} then set_config('owed.joined', ${mark}, true) end`),
         ),

@@ -31,6 +31,8 @@ export interface PostgresDefinition<Arguments, Row> extends StatementDefinition<
    * session needs "each execution", because we cannot change the planner's settings there; see `replanned`.
    */
   readonly plan?: "cached" | "each execution";
+  /** See `Statement.mayInline`. A relay's statement is prepared on a shared `pg` pool only if this is set. */
+  readonly mayInline?: true;
 }
 
 /** Postgres's statements for the shared `Queries`. */
@@ -77,6 +79,7 @@ export function statement<Arguments = NoArguments, Row = NoColumns>(
 ): PostgresStatement<NoInfer<Arguments>, NoInfer<Row>> {
   const built = onFirstUse(() => build(definition));
   return {
+    mayInline: definition.mayInline,
     get text(): string {
       return built().text;
     },
@@ -103,9 +106,12 @@ function build<Arguments, Row>(definition: PostgresDefinition<Arguments, Row>): 
   };
 }
 
+/** Postgres cuts a name at 63 bytes. This leaves room for the digest, and for the suffix of a pool or a connection. */
+const MAX_NAME_LENGTH = 26;
+
 /** Names SQL text for the driver. The name includes the text's digest, because `pg` rejects one name for two texts. */
 export function prepared(name: string, text: string): Statement {
-  return { name: `owed_${name}_${digest(text).slice(0, 16)}`, text };
+  return { name: `owed_${name.slice(0, MAX_NAME_LENGTH)}_${digest(text).slice(0, 16)}`, text };
 }
 
 /**
