@@ -63,6 +63,7 @@ export function claimStatements(owed: string) {
     claimOfOne: variants(({ depth }: { depth: number }) =>
       statement({
         name: "claim_of_one",
+        mayInline: true,
         parameters: CLAIM_PARAMETERS,
         sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
           const cursor = firstCursorIn(cursors);
@@ -109,6 +110,7 @@ export function claimStatements(owed: string) {
     ) =>
       statement({
         name: "claim",
+        mayInline: true,
         parameters: CLAIM_PARAMETERS,
         sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
           const due: Due = { by: dueBy(now, dueForMs), now, backoff };
@@ -158,6 +160,7 @@ export function claimStatements(owed: string) {
     claimOfMany: variants(({ depth, initialRows }: { depth: number; initialRows: number }) =>
       statement({
         name: "claim_of_many",
+        mayInline: true,
         parameters: CLAIM_PARAMETERS,
         sql: ({ cursors, worker, leases, now, limit, maxBytes, dueForMs }, columns) => {
           const due: Due = { by: dueBy(now, dueForMs), now, backoff: "respected" };
@@ -207,6 +210,7 @@ export function claimStatements(owed: string) {
     claimTargets: variants(({ depth, backoff }: { depth: number; backoff: Due["backoff"] }) =>
       statement({
         name: "claim_targets",
+        mayInline: true,
         parameters: {
           receiverKey: parameter.text,
           quotas: QUOTAS,
@@ -253,6 +257,7 @@ export function claimStatements(owed: string) {
     /** Claims the listed deliveries of these receivers, and skips locked ones. A pending one need not be due yet. */
     claimDeliveries: statement({
       name: "claim_deliveries",
+      mayInline: true,
       parameters: { receivers: CURSORS, ids: parameter.array("bigint"), ...LEASE_PARAMETERS },
       sql: ({ receivers, ids, worker, leases, now }, columns) => `
         with locked as materialized (
@@ -286,6 +291,7 @@ export function claimStatements(owed: string) {
     /** Claims the due deliveries of the listed events to these receivers, and skips locked ones. */
     claimEvents: statement({
       name: "claim_events",
+      mayInline: true,
       parameters: { receivers: CURSORS, ids: parameter.array("uuid"), ...LEASE_PARAMETERS },
       sql: ({ receivers, ids, worker, leases, now }, columns) => `
         with locked as materialized (

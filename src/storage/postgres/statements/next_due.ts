@@ -26,6 +26,7 @@ export function nextDueStatements(owed: string) {
      */
     nextDue: statement({
       name: "next_due",
+      mayInline: true,
       parameters: { cursors: CURSORS, now: parameter.clock },
       sql: ({ cursors, now }, columns) => {
         const leasedRows = `

@@ -32,6 +32,7 @@ export function settleStatements(owed: string) {
      */
     succeed: statement({
       name: "succeed",
+      mayInline: true,
       parameters: { fences: FENCES_BY_CLAIM, now: parameter.clock },
       sql: ({ fences, now }, columns) => `
         with claims as materialized (select * from ${claimsIn(fences)}),
@@ -56,6 +57,7 @@ export function settleStatements(owed: string) {
     /** Like `succeed`, without the copy to `history`. */
     forgetSucceeded: statement({
       name: "forget_succeeded",
+      mayInline: true,
       parameters: { fences: FENCES_BY_CLAIM },
       sql: ({ fences }, columns) => `
         with claims as materialized (select * from ${claimsIn(fences)}),
@@ -135,6 +137,7 @@ export function settleStatements(owed: string) {
      */
     renew: statement({
       name: "renew",
+      mayInline: true,
       parameters: { renewals: RENEWALS, now: parameter.clock },
       sql: ({ renewals, now }, columns) => `
         with renewals as materialized (
