@@ -17,14 +17,14 @@ export const peers = {
   "transactional-outbox": async () => (await import("./contestants/transactional_outbox.ts")).transactionalOutbox,
   owed: () => owed({}),
   "owed-pg": () => owed({ driver: "pg" }),
-  "owed-pg-prepared": () => owed({ driver: "pg", prepare: true }),
   "owed-pg-shared": () => owed({ driver: "pg", sharesPool: true }),
-  "owed-pg-shared-prepared": () => owed({ driver: "pg", sharesPool: true, prepare: true }),
+  "owed-drizzle": () => owed({ driver: "drizzle", sharesPool: true }),
   "owed-postgres3": () => owed({ driver: "postgres3" }),
   "owed-lean": () => owed({ settings: { keepSettled: false } }),
   "owed-batch": () => owed({ batch: 500 }),
   baseline: () => owed({ checkout: baseline() }),
   "baseline-pg": () => owed({ checkout: baseline(), driver: "pg" }),
+  "baseline-drizzle": () => owed({ checkout: baseline(), driver: "drizzle", sharesPool: true }),
 } satisfies Record<string, () => Promise<Peer>>;
 
 export type Name = keyof typeof peers;

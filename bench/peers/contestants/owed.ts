@@ -1,9 +1,11 @@
-import type { PoolClient } from "pg";
+import type { Pool, PoolClient } from "pg";
 import type Postgres from "postgres4";
 import type * as Owed from "../../../mod.ts";
+import type * as OwedOrm from "../../../src/adapters/mod.ts";
 import type * as OwedPostgres from "../../../src/storage/postgres/mod.ts";
 import type { Job } from "../../harness/job.ts";
 import { effectOf, keyOf, load, type Peer, type Received, type Shape, targetOf } from "../peer.ts";
+import type { Orm } from "./drizzle.ts";
 
 /** Overrides of owed's defaults. */
 export interface OwedVariant {
@@ -11,8 +13,6 @@ export interface OwedVariant {
   /** Events per receiver call, handled in one transaction. */
   readonly batch?: number;
   readonly driver?: keyof typeof drivers;
-  /** The storage's option `prepare`. */
-  readonly prepare?: true;
   /** Whether the relay's storage shares an application's pool, as with most ORMs, instead of opening its own. */
   readonly sharesPool?: true;
   /** The folder from which owed is loaded; this repository by default. */
@@ -23,6 +23,8 @@ interface Driver {
   connect(url: string, options: object): OwedPostgres.PostgresClient<unknown> & { end(): Promise<void> };
   /** Runs a statement on a transaction's client, as an application would with this driver. */
   write(client: unknown, text: string, values: (string | number)[]): Promise<unknown>;
+  /** Sets up the application's ORM, if it has one, on the result of `connect`. */
+  ormOn?(client: unknown): Orm;
 }
 
 type Context = Pick<Owed.DeliveryContext, "transaction">;
@@ -34,14 +36,21 @@ const drivers = {
   postgres4: async (): Promise<Driver> => postgresJs((await import("postgres4")).default),
   // The two versions agree in the calls that are made here.
   postgres3: async (): Promise<Driver> => postgresJs((await import("postgres")).default as unknown as typeof Postgres),
-  async pg(): Promise<Driver> {
-    const { default: pg } = await import("pg");
-    return {
-      connect: (connectionString, options) => new pg.Pool({ connectionString, ...options }),
-      write: (client, text, values) => (client as PoolClient).query(text, values),
-    };
+  pg: nodePostgres,
+  async drizzle(checkout: URL): Promise<Driver> {
+    const { drizzleOn, writeWithDrizzle } = await import("./drizzle.ts");
+    const adapters = await load<typeof OwedOrm>(`${checkout}src/adapters/mod.ts`);
+    return { ...await nodePostgres(), write: writeWithDrizzle, ormOn: (pool) => drizzleOn(pool as Pool, adapters) };
   },
 };
+
+async function nodePostgres(): Promise<Driver> {
+  const { default: pg } = await import("pg");
+  return {
+    connect: (connectionString, options) => new pg.Pool({ connectionString, ...options }),
+    write: (client, text, values) => (client as PoolClient).query(text, values),
+  };
+}
 
 function postgresJs(postgres: typeof Postgres): Driver {
   return {
@@ -63,11 +72,20 @@ function targetsOption({ targets, targetsPerJob }: Shape): { targets?: (job: Job
 /** Runs owed with no features disabled. Settled rows are kept unless `settings` overrides that. */
 export async function owed(variant: OwedVariant): Promise<Peer> {
   const { settings = {}, driver = "postgres4", checkout = new URL("../../../", import.meta.url) } = variant;
-  const { createOutbox, event, fire, fireAll, receiver, runRelay } = await load<typeof Owed>(`${checkout}mod.ts`);
+  const { createOutbox, event, fire, fireAll, joinTransaction, receiver, runRelay } = await load<typeof Owed>(
+    `${checkout}mod.ts`,
+  );
   const { postgresStorage } = await load<typeof OwedPostgres>(`${checkout}src/storage/postgres/mod.ts`);
-  const { connect, write } = await drivers[driver]();
-  const storageOptions = variant.prepare ? { prepare: true } : {};
-  const storageAt = (url: string) => postgresStorage((options) => connect(url, options), storageOptions);
+  const { connect, write, ormOn } = await drivers[driver](checkout);
+  const storageAt = (url: string) => postgresStorage((options) => connect(url, options));
+
+  /** Opens an application's pool, and a storage that shares it. */
+  function share(url: string, max: number) {
+    const client = connect(url, { max });
+    const orm = ormOn?.(client);
+    const storage = postgresStorage(client);
+    return { client, orm, storage: orm?.wrap(storage) ?? storage };
+  }
 
   /** One event type per receiver in a routed run, otherwise one for all. */
   const eventsOf = (shape: Shape) =>
@@ -127,12 +145,14 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
       const events = eventsOf(shape);
       const eventOf = (job: Job) => events[job.to ?? 0]!(job);
       const receivers = receiversOf(events, shape, () => undefined);
-      const client = connect(url, { max });
-      const outbox = createOutbox({ storage: postgresStorage(client, storageOptions), receivers, settings });
+      const { client, orm, storage } = share(url, max);
+      const outbox = createOutbox({ storage, receivers, settings });
+      const transaction = (work: (tx: Owed.Tx) => Promise<void>): Promise<void> =>
+        orm ? orm.transaction((trx) => work(joinTransaction(outbox, trx))) : outbox.transaction(work);
       return Promise.resolve({
         fill: (jobs) => outbox.transaction((tx) => fireAll(tx, jobs.map(eventOf))),
         fire: (job) =>
-          outbox.transaction(async (tx) => {
+          transaction(async (tx) => {
             await write(tx.client, "insert into biz values ($1, $2)", [job.id, job.note]);
             await fire(tx, eventOf(job));
           }),
@@ -146,9 +166,7 @@ export async function owed(variant: OwedVariant): Promise<Peer> {
     openWorker(url, shape, received) {
       const { concurrency } = shape;
       const outbox = createOutbox({
-        storage: variant.sharesPool
-          ? postgresStorage(connect(url, { max: SHARED_POOL_SIZE }), storageOptions)
-          : storageAt(url),
+        storage: variant.sharesPool ? share(url, SHARED_POOL_SIZE).storage : storageAt(url),
         receivers: receiversOf(eventsOf(shape), shape, received),
         settings: { ...shape.settings, ...settings },
       });
