@@ -1,3 +1,4 @@
+import type { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 
@@ -33,6 +34,8 @@ export interface TcpProxy extends AsyncDisposable {
   closeAbandoned(): void;
   /** Closes the silenced connections, as both ends do once their heartbeats time out. */
   closeSilenced(): void;
+  /** Reports another process id at each login to Postgres, as a pooler does. */
+  inventProcessIds(): void;
   /** How many connections are open. */
   readonly open: number;
   /** Everything that clients have sent, as searchable text. */
@@ -46,6 +49,18 @@ interface Connection {
   loses: "silence" | "cut" | null;
 }
 
+/** Changes the process id in the server's BackendKeyData, before later listeners forward it. */
+function inventProcessId(upstream: Socket): void {
+  const header = "K\0\0\0\x0c";
+  upstream.on("data", function change(data: Buffer): void {
+    const start = data.indexOf(header);
+    if (start < 0) return;
+    // No real id is this large.
+    data[start + header.length] = 0x7f;
+    upstream.off("data", change);
+  });
+}
+
 /** Starts a proxy to the host and port of a URL. By default the system chooses the port that it listens on. */
 export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
   let target = new URL(url);
@@ -55,6 +70,7 @@ export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
   let mode: "pass" | "stall" | "cutHandshakes" = "pass";
   let room = Infinity;
   let sent = "";
+  let inventsProcessIds = false;
   let lost: { readonly said: RegExp; readonly how: "silence" | "cut" } | null = null;
   const server = createServer((client) => {
     client.on("error", () => {});
@@ -72,6 +88,7 @@ export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
       connection.loses = lost.how;
       lost = null;
     });
+    if (inventsProcessIds) inventProcessId(upstream);
     for (const [from, to] of [[client, upstream], [upstream, client]] as const) {
       const isHeld = () => connection.isSilent || from === upstream && (connection.isMute || connection.loses !== null);
       from.on("data", (data) => {
@@ -128,6 +145,7 @@ export async function tcpProxy(url: string, port = 0): Promise<TcpProxy> {
     closeSilenced: () => {
       for (const { ends, isSilent } of open) if (isSilent) ends.forEach((end) => end.destroy());
     },
+    inventProcessIds: () => void (inventsProcessIds = true),
     get open() {
       return open.size;
     },
