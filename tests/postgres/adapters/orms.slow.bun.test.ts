@@ -11,7 +11,7 @@ prepareOrms();
 const { prisma8Cases } = await import(`${ormsFolder}prisma8_cases.ts`);
 
 for (const name of [...BUILT_IN, ...RECIPES]) ormContract(name);
-for (const name of ON_PG) ormContract(name, { prepare: true });
+for (const name of ON_PG) ormContract(name, { prepare: false });
 prisma8Cases();
 prisma8UnderDeno();
 drizzleOnBuiltinSqlite();

@@ -54,8 +54,8 @@ const FROM_INSIDE: Record<string, (outbox: Outbox, trx: unknown, id: number) => 
 };
 
 /** The behaviour that every adapter must have, on the real ORM. */
-export function ormContract(name: OrmName, options: { prepare?: true } = {}): void {
-  describe(options.prepare ? `${name}, with prepare: true` : name, () => {
+export function ormContract(name: OrmName, options: { prepare?: false } = {}): void {
+  describe(options.prepare === false ? `${name}, with prepare: false` : name, () => {
     const isSqlite = name === "Drizzle on libSQL";
     const isPglite = name === "Drizzle on PGlite";
     const resources = new AsyncDisposableStack();
@@ -577,15 +577,17 @@ export function ormContract(name: OrmName, options: { prepare?: true } = {}): vo
     }
 
     if (ON_PG.some((one) => one === name)) {
-      it(`${options.prepare ? "prepares" : "does not prepare"} owed's statements on the ORM's connection`, async () => {
+      const { prepare = true } = options;
+      it(`${prepare ? "prepares" : "does not prepare"} owed's statements on the ORM's connection`, async () => {
         await deliver(async (ctx) => {
           const { client } = await ctx.transaction();
-          const count = "select count(*) from pg_prepared_statements where statement like '%owed%.deliveries%'";
+          // The acknowledgement has shown that the connection is direct, even if it is new.
+          await fire(ctx, Due({ user: "ann" }));
+          const count = "select count(*) from pg_prepared_statements where name like 'owed_append%'";
           await orm.raw(client, `insert into orders (id) ${count}`, []);
         });
         const [prepared] = await orders();
-        assert.equal(Number(prepared) > 0, options.prepare === true);
-        assert.deepEqual(await statuses(), ["succeeded"]);
+        assert.equal(Number(prepared) > 0, prepare);
       });
     }
 

@@ -111,7 +111,7 @@ export const orders = pgTable("orders", { id: integer().primaryKey() });
 export const invoices = pgTable("invoices", { id: integer().primaryKey() });
 `;
 
-/** The guide's programs that write through an ORM on `pg`. Each has a copy, `prepared_NAME`, with `prepare: true`. */
+/** The guide's programs that write through an ORM on `pg`. */
 export const WITH_ADAPTER: readonly string[] = ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm"];
 
 /** The runnable files of the guide, by name. */
@@ -135,11 +135,6 @@ export function guidePrograms(guide: string): Map<string, string> {
     files.get("prisma.ts")!.includes(files.get("place_order.ts")!),
     "The guide should show the tested transaction",
   );
-  for (const name of WITH_ADAPTER) {
-    const program = files.get(`${name}.ts`)!.replace(/\), (\w+Adapter\()/, ", { prepare: true }), $1");
-    assert.match(program, /postgresStorage.*prepare: true/, name);
-    files.set(`prepared_${name}.ts`, program);
-  }
   files.delete("place_order.ts");
   // tests/frameworks/lucid.test.ts runs this one.
   files.delete("lucid.ts");
