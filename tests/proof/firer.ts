@@ -10,7 +10,9 @@ import { waitFor } from "../support/wait_for.ts";
 import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
 
 const MOST_OWED = 60;
-const storage = await applicationStorage();
+const storage = process.env.PROOF_DRIVER === "pg"
+  ? (await import("./app_on_pg.ts")).outbox.storage
+  : await applicationStorage();
 const ledger = ledgerOf(storage);
 const listing = { outbox: bind(storage), owed: owedOn(storage) };
 const plain = {

@@ -1,6 +1,6 @@
 /**
  * One part of a proof, in a process of its own so that either runtime can run it. Started by prove.ts.
- * Usage: phase.ts model|storm|faults|messages Postgres|libSQL|MySQL SEED COUNT
+ * Usage: phase.ts model|storm|faults|messages Postgres|libSQL|MySQL SEED COUNT [pg]
  *
  * Progress goes to stderr; the last line of stdout is the result, as JSON.
  * @module
@@ -24,6 +24,7 @@ async function run(): Promise<{ figures: Record<string, number>; violations: rea
     const { violations, ...figures } = await storm(backend, {
       seed,
       faults: count,
+      isOnPg: argv[6] === "pg",
       onFault: (done) => say(done, count, "faults"),
     });
     return { figures, violations };

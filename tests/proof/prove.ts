@@ -27,6 +27,8 @@ interface Part {
   readonly runtime: Runtime;
   readonly seed: number;
   readonly count: number;
+  /** Set for a storm on a shared `pg` pool. */
+  readonly driver?: "pg";
 }
 
 /** Per backend: model scripts, storms, faults per storm, injection points, and progress scenarios. `simulated` ones need none. */
@@ -50,6 +52,9 @@ function partsOf(size: Size, seed: number, onMysql: boolean): Part[] {
     for (let i = 0; i < size.storms; i++) {
       parts.push({ part: "storm", backend, runtime: i % 2 === 0 ? "deno" : "bun", seed: seed + i, count: size.faults });
     }
+    if (backend === "Postgres") {
+      parts.push({ part: "storm", backend, runtime: "bun", seed, count: size.faults, driver: "pg" });
+    }
     parts.push({ part: "messages", backend, runtime: "bun", seed, count: size.storms * size.faults });
     // One fault per statement comes first. A full run's limit exceeds the number of points.
     parts.push({ part: "faults", backend, runtime: "deno", seed, count: size.points });
@@ -64,14 +69,17 @@ interface Result {
   readonly violations: readonly string[];
 }
 
-async function run({ part, backend, runtime, seed, count }: Part, servers: Servers | undefined): Promise<Result> {
+async function run(
+  { part, backend, runtime, seed, count, driver }: Part,
+  servers: Servers | undefined,
+): Promise<Result> {
   const folder = part === "progress" || part === "rehearsal" ? part : ".";
   const script = new URL(`${folder}/phase.ts`, import.meta.url).pathname;
   const [command, before] = runtime === "deno"
     ? [Deno.execPath(), ["run", "--no-check", "--quiet", "-A"]]
     : [bunPath, ["run"]];
   const { stdout, code } = await new Deno.Command(command, {
-    args: [...before, script, part, backend, `${seed}`, `${count}`],
+    args: [...before, script, part, backend, `${seed}`, `${count}`, ...driver ? [driver] : []],
     // An hour of virtual time can outlast the usual limit on a busy machine.
     env: { ...KEEP_FREED_MEMORY, ...servers?.env, ...part === "rehearsal" && { OWED_TEST_HANG_LIMIT_MS: "600000" } },
     stdin: "null",
@@ -157,8 +165,9 @@ async function main(): Promise<number> {
     const seconds = ((performance.now() - startedAt) / 1000).toFixed(0);
     const told = Object.entries(figures).map(([name, count]) => `${count} ${name}`).join(", ");
     const verdict = violations.length === 0 ? "passed" : "FAILED";
+    const database = part.driver ? `${part.backend} through ${part.driver}` : part.backend;
     console.log(
-      `${verdict}: ${part.part} on ${part.backend} under ${part.runtime}, seed ${part.seed}: ${told} (${seconds} s)`,
+      `${verdict}: ${part.part} on ${database} under ${part.runtime}, seed ${part.seed}: ${told} (${seconds} s)`,
     );
     for (const violation of violations) console.log(`  ${violation}`);
     if (violations.length > 0) failed++;

@@ -19,6 +19,8 @@ export interface StormOptions {
   readonly seed: number;
   /** The total number of kills, freezes and database faults. */
   readonly faults: number;
+  /** Whether the processes share a `pg` pool with their storage. Only for Postgres. */
+  readonly isOnPg?: boolean;
   readonly onFault?: (count: number) => void;
 }
 
@@ -117,7 +119,7 @@ class Slot implements AsyncDisposable {
  * its lease, or disrupts the database. One relay's clock is an hour ahead, and each has a different time zone. Finally
  * it drains the backlog and checks the invariants. On MySQL, receivers also deadlock and the server crashes.
  */
-export async function storm(kind: BackendName, { seed, faults, onFault }: StormOptions): Promise<Storm> {
+export async function storm(kind: BackendName, { seed, faults, isOnPg, onFault }: StormOptions): Promise<Storm> {
   await using stack = new AsyncDisposableStack();
   const isMysql = kind === "MySQL";
   const database = stack.use(await (isMysql ? openMysqlStormDatabase() : openStormDatabase(kind)));
@@ -125,10 +127,10 @@ export async function storm(kind: BackendName, { seed, faults, onFault }: StormO
   const outbox = stack.use(bind(storage));
   const beside = directSqlIn(storage);
 
-  const env = { DATABASE_URL: url };
+  const env = { DATABASE_URL: url, ...isOnPg && { PROOF_DRIVER: "pg" } };
   const relays = ODDITIES.slice(0, isMysql ? 3 : 2).map((oddity, i) => {
     const runtime = i === 0 ? "deno" : "bun";
-    const args = [script("app.ts").pathname, "--batch-size", "10"];
+    const args = [script(isOnPg ? "app_on_pg.ts" : "app.ts").pathname, "--batch-size", "10"];
     return stack.use(
       new Slot(
         () => startProcess(script("../../relay.ts"), { runtime, args, env: { ...env, ...oddity } }),

@@ -72,7 +72,8 @@ export async function execute(client: unknown, sql: string): Promise<Record<stri
   const driver = client as {
     unsafe?(sql: string): Promise<Record<string, unknown>[]>;
     execute?(sql: string): Promise<{ rows: Record<string, unknown>[] }>;
+    query?(sql: string): Promise<{ rows: Record<string, unknown>[] }>;
   };
-  const rows = driver.unsafe ? await driver.unsafe(sql) : (await driver.execute!(sql)).rows;
+  const rows = driver.unsafe ? await driver.unsafe(sql) : (await (driver.execute?.(sql) ?? driver.query!(sql))).rows;
   return rows.map((row) => ({ ...row }));
 }

@@ -20,6 +20,7 @@ import { mysqlOperationMutants } from "./mysql_operations.ts";
 import { mysqlTransactionMutants } from "./mysql_transactions.ts";
 import { partnerMutants } from "./partners.ts";
 import { pauseMutants } from "./pauses.ts";
+import { pgPreparedMutants } from "./pg_prepared.ts";
 import { postgresMutants } from "./postgres.ts";
 import { previewMutants } from "./previews.ts";
 import { privacyMutants } from "./privacy.ts";
@@ -36,6 +37,7 @@ import { taskMutants } from "./tasks.ts";
 /** All mutants. Add one for each new fence, compare-and-set or lock in `src/`. */
 export const MUTANTS: readonly Mutant[] = [
   ...postgresMutants,
+  ...pgPreparedMutants,
   ...sqliteMutants,
   ...mysqlMutants,
   ...mysqlFaultMutants,

@@ -37,8 +37,8 @@ export const connectionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/drivers/pg.ts", "tests/postgres/storage/begin.test.ts", [
     [
       "Connections: an acknowledgement is in the message of its BEGIN",
-      "const text = `${BEGIN}; ",
-      "await execute(on, BEGIN).catch(() => {}); const text = `select; ",
+      "result = await runScript(on, `${BEGIN}; ",
+      "await execute(on, BEGIN).catch(() => {}); result = await runScript(on, `select; ",
       "nothing is acknowledged",
     ],
   ]),
