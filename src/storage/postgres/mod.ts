@@ -52,10 +52,10 @@ export interface PostgresStorageOptions<DriverTx = unknown> {
   /** The schema that holds the tables. At most 63 bytes; always quoted. Default: `owed`. */
   readonly schema?: string;
   /**
-   * Whether to use prepared statements. By default postgres.js and Bun.sql follow their own option, and `pg` does not
-   * prepare. Behind a pooler, set `true` in session mode and `false` in transaction mode. `true` is ignored, with a
-   * warning, if a pooler is found to lose prepared statements. It does not override the driver's own `prepare: false`.
-   * A shared Bun.sql client follows only its own option.
+   * Whether to use prepared statements. By default postgres.js and Bun.sql follow their own option, and `pg` prepares
+   * on connections that lead directly to Postgres. Behind a pooler, set `true` in session mode and `false` in
+   * transaction mode. `true` is ignored, with a warning, if a pooler is found to lose prepared statements. It does not
+   * override the driver's own `prepare: false`. A shared Bun.sql client follows only its own option.
    */
   readonly prepare?: boolean;
   /** The database's name in logs and errors. Default: its address without the password. */
