@@ -6,7 +6,7 @@ import { captureContext } from "../util/async_context.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { type AfterCommit, findCommitted, inFiringOrder, startAfterCommit } from "./after_commit.ts";
+import { type AfterCommit, dependsOnCommit, findCommitted, inFiringOrder, startAfterCommit } from "./after_commit.ts";
 import { type KeepAlive, keptAlive, requestKeepAlive } from "./keep_alive.ts";
 import { backendOf, LOOKUP_TIMEOUT_MS } from "./open_joins.ts";
 import { captureScope } from "./scope.ts";
@@ -50,8 +50,8 @@ export function commitWatcherOf(core: Core): CommitWatcher {
 
 /**
  * Runs post-commit work for joined transactions. The application commits those without telling the outbox, so this
- * polls the database until they have ended, then looks up which of their events exist. One poll covers all
- * transactions, so it uses at most one connection.
+ * polls the database until they have ended, then looks up which of their events exist, unless it has only to wake the
+ * relays. One poll covers all transactions, so it uses at most one connection.
  */
 export class CommitWatcher {
   readonly #core: Core;
@@ -173,13 +173,14 @@ export class CommitWatcher {
     }
   }
 
-  /** Finds the events of ended transactions, and those among them that were committed. */
+  /** Finds the events of ended transactions, and those among them that were committed, if that matters. */
   async #findDecided(): Promise<{ decided: readonly Watched[]; committed: readonly Watched[] }> {
     const all = [...new Set([...this.#pending].map(({ firedIn }) => backendOf(firedIn)))];
     const ended = await this.#core.storage.operations.endedTransactions(all);
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
     const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(backendOf(firedIn))));
+    if (!dependsOnCommit(this.#core, decided)) return { decided, committed: decided };
     // An event was committed only if its row exists, since a savepoint may have rolled it back.
     return { decided, committed: await findCommitted(this.#core, decided) };
   }

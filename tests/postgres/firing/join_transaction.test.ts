@@ -101,6 +101,17 @@ describe("firing in a transaction that other code commits", () => {
     assert.deepEqual({ lookups, ran: app.ran }, { lookups: [2], ran: [1, 2] });
   });
 
+  it("wakes the relays without a lookup if no receiver depends on the commit", async () => {
+    await using app = await application(1);
+    const calls: string[] = [];
+    app.storage.findEvents = () => (calls.push("lookup"), Promise.resolve([]));
+    app.storage.wake = () => (calls.push("wake"), Promise.resolve());
+    const outbox = app.use(createOutbox({ storage: app.storage, receivers: [receiver(Placed, "bill", () => {})] }));
+    await app.request((client) => fire(joinTransaction(outbox, client), Placed({ id: 1 })));
+    await outbox.close();
+    assert.deepEqual(calls, ["wake"]);
+  });
+
   it("finishes at close what a receiver fires in its own transaction", async () => {
     await using app = await application(2, (id): unknown => id < 3 && app.request(app.place(id + 1)));
     await app.request(app.place(1));
