@@ -226,11 +226,12 @@ export function postgresDialect(owed: string): Dialect {
       sql`${table("inbox")} message
         where message.consumer = ${consumer} and message.completed_at is null
         order by message.available_at`,
+    // With `key = ...`, the index `inbox_owed` would have this order too, and its scan would read other keys' backlogs.
     messagesOfKey: (consumer, key) =>
       sql`${table("inbox")} message
-        where message.consumer = ${consumer} and message.key = ${key}
+        where message.consumer = ${consumer} and message.key between ${key} and ${key}
           and message.blocks_key and message.completed_at is null
-        order by message.available_at, message.id`,
+        order by message.key, message.available_at, message.id`,
     inKeyOrder: (name, alias) => sql`${table(name)} ${raw(alias)} where true`,
     // The indexes start with the consumer, so this lists the consumers and looks the rows up under each.
     ofEachConsumer: (name, alias, condition) =>

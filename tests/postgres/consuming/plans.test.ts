@@ -84,6 +84,38 @@ for (const { version, url } of postgresUrls()) {
     });
   });
 
+  it(`one key's backlog is not read for another key, Postgres ${version}`, async () => {
+    await using place = await isolatedSchema(url);
+    const { schema, sql } = place;
+    await postgresStorage(sql, { schema }).migrate();
+    await sql.unsafe(`
+      alter table ${schema}.inbox set (autovacuum_enabled = false);
+      insert into ${schema}.inbox (consumer, message_id, key, blocks_key, received_at, available_at, max_attempts, status)
+      select 'billing', n::text, 'blocked', true, now(), now(), 5, 'parked' from generate_series(1, 10000) n`);
+    const message = { consumer: "billing", messageId: "new", topic: "order.placed", version: 1, key: "free" };
+    const calls: StorageCall[] = [
+      (storage) => storage.transaction((tx) => storage.inbox.begin(tx, message, HANG_LIMIT_MS)),
+      (storage) => completeStorage(storage).messageOrder.first(message),
+    ];
+    for (const statistics of ["select 'none'", `analyze ${schema}.inbox`]) {
+      await sql.unsafe(statistics);
+      for (const call of calls) {
+        const { text, values } = await dryRun(place.url, schema, call);
+        for (const mode of ["force_generic_plan", "force_custom_plan"]) {
+          // Only a prepared statement has a generic plan.
+          const plan = await sql.begin(async (tx) => {
+            const name = `plan_${crypto.randomUUID().slice(0, 8)}`;
+            const literals = values.map((value) => value === null ? "null" : `'${value}'`);
+            await tx.unsafe(`set local plan_cache_mode = ${mode}; prepare ${name} as ${text}`);
+            return (await tx.unsafe(`explain execute ${name}(${literals})`)).map((row) => row["QUERY PLAN"]).join("\n");
+          });
+          assert.match(plan, /Scan using inbox_keys/, `${statistics}, ${mode}: ${plan}`);
+          assert.doesNotMatch(plan, /Sort/, `${statistics}, ${mode}: ${plan}`);
+        }
+      }
+    }
+  });
+
   it(`the index of keys is built on a large inbox without blocking its writes, Postgres ${version}`, async () => {
     // A concurrent build waits for every snapshot in its database, including other tests'.
     await using database = await freshDatabase();

@@ -54,14 +54,20 @@ export function inboxStatements(owed: string) {
 
 /** The statements for a message that has just arrived. */
 function arrivalStatements(owed: string) {
-  /** Whether no owed message holds back the later ones of this key. True for a message without a key. */
+  /**
+   * Whether no owed message holds back the later ones of this key. True for a message without a key.
+   *
+   * With EXISTS, the backlog of one key would make the planner expect an early match for every key, and scan the table.
+   */
   function isUnblocked(consumer: string, key: string): string {
-    return `not exists (
-      select
+    return `(
+      select true
       from ${owed}.inbox earlier
-      where earlier.consumer = ${consumer} and earlier.key = ${key}
+      where earlier.consumer = ${consumer} and earlier.key between ${key} and ${key}
         and earlier.blocks_key and earlier.completed_at is null
-    )`;
+      order by earlier.key -- Only the index inbox_keys has this order, and BETWEEN keeps the planner from dropping it.
+      limit 1
+    ) is null`;
   }
 
   return {
