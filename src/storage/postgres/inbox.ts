@@ -102,6 +102,8 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     const stored = await this.#storable(settlement, within);
     const role = within && this.#roles.get(within);
     if (within === undefined || role === undefined) return await super.settle(fence, stored, now, within);
+    // `open` has locked the row at the top level.
+    asPostgres(within).releaseSavepoints();
     pipeline(within, switchRole(role));
     const isSettled = await super.settle(fence, stored, now, within);
     pipeline(within, RESTORE_ROLE);

@@ -53,7 +53,7 @@ export async function runTransaction<Tx, R>(
         connections.lost(pool, true);
       });
       try {
-        const result = await work(new PostgresTransaction(tracker.track(begun), statements, state));
+        const result = await work(new PostgresTransaction(tracker.track(begun), statements, state, null, [], begun));
         state.refusal = ENDED;
         tracker.timeouts.stop();
         // Returning commits. Throw instead if a write was never awaited, or a savepoint or deferred statement failed.

@@ -1,7 +1,7 @@
 import { guard, type GuardState, scopeOf } from "../connection/guard.ts";
 import type { Fence } from "../contract/settlement.ts";
 import type { StorageTransaction } from "../contract/storage.ts";
-import type { Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
+import type { Begun, Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
 import { refuseForeignHelpers } from "./drivers/postgresjs/foreign_helpers.ts";
 import { isPostgresJsTransaction } from "./drivers/postgresjs/adapter.ts";
 import type { EndWatch } from "./connection/transaction_watch.ts";
@@ -24,6 +24,9 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   readonly #statements: Statements;
   readonly #state: GuardState | null;
   readonly #mark: JoinedMark | null;
+  readonly #begun: Pick<Begun<Tx>, "release"> | null;
+  /** Whether this library set the first savepoint. Undefined until it sets one. */
+  #ownsFirstSavepoint: boolean | undefined;
 
   /** With a `state`, this transaction and its `client` reject all use once the guard is closed. */
   constructor(
@@ -32,7 +35,9 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     state: GuardState | null = null,
     mark: JoinedMark | null = null,
     acknowledges: readonly Fence[] = [],
+    begun: Pick<Begun<Tx>, "release"> | null = null,
   ) {
+    this.#begun = begun;
     this.acknowledges = acknowledges;
     this.#mark = mark;
     this.#joined = joined;
@@ -128,6 +133,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
   }
 
   async savepoint<R>(work: (tx: StorageTransaction<Tx>) => Promise<R>): Promise<R> {
+    this.#ownsFirstSavepoint ??= !this.hadForeignSavepoints;
     const state = this.#state === null ? null : scopeOf(this.#state);
     const run = async (inner: Joined<Tx>): Promise<R> => {
       try {
@@ -142,6 +148,15 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
     const scopes = state?.scopes;
     if (scopes === undefined) return await this.joined.savepoint(run);
     return await scopes.opened(this.joined.savepoint((inner) => scopes.runCallback(() => run(inner))));
+  }
+
+  /**
+   * Returns to the top level, if the driver has stayed in a savepoint that has ended; see `Begun.release`. Does not
+   * wait, because a failure also fails the next statement.
+   */
+  releaseSavepoints(): void {
+    if (this.#ownsFirstSavepoint) this.#begun?.release?.().catch(() => {});
+    this.#ownsFirstSavepoint = false;
   }
 
   /**
