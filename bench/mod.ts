@@ -9,6 +9,7 @@ import type { Benchmark } from "./harness/benchmark.ts";
 import { jsonOf, runtime, tableOf } from "./harness/report.ts";
 import { runBenchmark } from "./harness/rounds.ts";
 import { consumeBenchmarks } from "./benchmarks/consume.ts";
+import { consumeOrderBenchmarks } from "./benchmarks/consume_order.ts";
 import { consumeRabbitmqBenchmarks } from "./benchmarks/consume_rabbitmq.ts";
 import { drainBenchmarks } from "./benchmarks/drain.ts";
 import { embeddedBenchmarks } from "./benchmarks/embedded.ts";
@@ -45,6 +46,7 @@ async function main(): Promise<number> {
     embeddedBenchmarks,
     publishBenchmarks,
     consumeBenchmarks,
+    consumeOrderBenchmarks,
     consumeRabbitmqBenchmarks,
     latencyBenchmarks,
     memoryBenchmarks,
