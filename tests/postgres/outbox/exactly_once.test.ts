@@ -27,18 +27,18 @@ const insert = (given: Given, sql: TransactionSql, note: string) =>
 /** Resets every session after the warm-up, which makes each statement that was prepared fail. */
 const writesOnceAfter = (reset: (given: Given) => Promise<void>): Case => async (given) => {
   const [started, wasReset] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
-  const beforeCommit: unknown[] = [];
+  let beforeCommit: unknown[] | undefined;
   await using warm = new WarmRelay(given, async (ctx) => {
     const { client } = await ctx.transaction();
     await Promise.allSettled([given.note(client, "written")]);
-    beforeCommit.push(...await given.notes());
+    beforeCommit ??= await given.notes();
   }, { beforeOpening: () => (started.resolve(), wasReset.promise) });
   await started.promise;
   await warm.idle();
   await reset(given).finally(wasReset.resolve);
-  const result = await warm.result();
+  await waitFor(() => beforeCommit !== undefined, { what: "the handler's write" });
   assert.deepEqual(beforeCommit, []);
-  assert.deepEqual(result, succeededOnce("written"));
+  assert.deepEqual(await warm.result(), succeededOnce("written"));
 };
 
 const everyDriverCases: Cases = {
@@ -104,10 +104,14 @@ const sharedPoolCases: Cases = {
   "a write commits once after DISCARD ALL": writesOnceAfter(async ({ database }) => {
     const pool = database.client as Pool | Sql;
     const checkOut = () => pool instanceof Pool ? pool.connect() : pool.reserve();
-    for (const connection of await Promise.all(upTo(POOL_SIZE).map(checkOut))) {
+    const connections = await Promise.all(upTo(POOL_SIZE).map(checkOut));
+    const sessions = await Promise.all(connections.map(async (connection) => {
+      const { length: lost } = await database.execute(connection, "select name from pg_prepared_statements");
       await database.execute(connection, "discard all");
-      connection.release();
-    }
+      return { connection, lost };
+    }));
+    // pg reuses the connection that was released last, which must not be one that had nothing to lose.
+    for (const { connection } of sessions.toSorted((a, b) => a.lost - b.lost)) connection.release();
   }),
 };
 
