@@ -20,12 +20,13 @@ for (const mode of ["transaction", "session"]) {
   });
 }
 
-it("a shared pg pool with prepare: true fires prepared behind PgBouncer in session mode", async () => {
+it("a shared pg pool with prepare: true fires and acknowledges prepared behind PgBouncer in session mode", async () => {
   await using stack = new AsyncDisposableStack();
   const place = stack.use(await freshSchema(url));
   const pooler = stack.use(await startPgbouncer(url, "options", { pool_mode: "session" }));
   const pool = onePgConnection(stack, pooler.url);
   const shop = stack.use(await PgShop.open(pool, place, { prepare: true }));
   await shop.trade(2);
-  assert.equal((await preparedRuns(pool)).append_one, 6);
+  const runs = await preparedRuns(pool);
+  assert.deepEqual([runs.append_one, runs.succeed_ahead], [6, 6]);
 });

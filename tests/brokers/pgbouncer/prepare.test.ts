@@ -49,8 +49,7 @@ for (const [name, setup] of Object.entries(postgresSetups).filter(([name]) => /^
         await using pooler = await startPgbouncer(url, ignored, { pool_mode: "session" });
         assert.deepEqual(await deliverThrough((schema) => setup(pooler.url, schema, { prepare: true })), {
           outcomes: { succeeded: DELIVERIES },
-          // pg sends the acknowledgement with BEGIN, which behind a pooler it cannot do prepared.
-          prepared: [name !== "a factory of pg"],
+          prepared: [true],
           warnings: [],
         });
       });

@@ -367,8 +367,11 @@ interface BeginResult {
 async function sendBegin(on: PgConnection, first: FirstStatement | undefined): Promise<BeginResult> {
   const prepared = preparedOn(on);
   if (prepared?.isCheckDue) await run(on, BACKEND_PID, [], false);
-  if (first === undefined) return { isSimulated: (await execute(on, BEGIN))?.command === "SAVEPOINT" };
-  const [statement, parameters, prepare] = first;
+  const [statement, parameters = [], prepare] = first ?? [];
+  // Behind a pooler only the driver can prepare, in a message of its own. That saves more than the round trip costs.
+  if (statement === undefined || prepare === true && !prepared?.isDirect) {
+    return { isSimulated: (await execute(on, BEGIN))?.command === "SAVEPOINT" };
+  }
   const execution = prepare === false ? undefined : prepared?.executionOf(statement, parameters);
   let result: PgResult;
   try {

@@ -90,6 +90,11 @@ export class PreparedStatements {
     this.#pool = pool;
   }
 
+  /** Whether the connection is known to lead directly to Postgres. */
+  get isDirect(): boolean {
+    return this.#isDirect === true;
+  }
+
   /** Whether to send `BACKEND_PID` at the next opportunity. */
   get isCheckDue(): boolean {
     return this.#isDirect === undefined && this.#missed >= STATEMENTS_WORTH_A_CHECK;
