@@ -182,6 +182,15 @@ describe("a direct pg connection", () => {
     assert.deepEqual(await preparedRuns(client), { pid: 2 });
   });
 
+  it("uses other names than an earlier connection, whose session a PGlite server would give it", async () => {
+    await using all = await warm();
+    const names = async () => (await all.pool.query("select name from pg_prepared_statements")).rows;
+    const earlier = new Set((await names()).map(({ name }) => name));
+    (await all.pool.connect()).release(true);
+    await all.shop.trade(2);
+    assert.deepEqual(new Set((await names()).map(({ name }) => earlier.has(name))), new Set([false]));
+  });
+
   it("prepares a limited number of statements, under names that Postgres does not cut", async () => {
     await using all = await given();
     adaptPg(all.pool);

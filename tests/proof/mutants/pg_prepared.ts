@@ -26,7 +26,7 @@ export const pgPreparedMutants: readonly Mutant[] = [
       "",
       "stop the whole pool",
     ],
-    ["pg: each copy has its own names", "crypto.randomUUID().slice(0, 8)", '"0"', "two copies"],
+    ["pg: each copy and connection has its own names", "crypto.randomUUID().slice(0, 8)", '"0"', "two copies"],
   ]),
   ...mutantsOf("src/storage/postgres/drivers/pg.ts", PREPARED, [
     [

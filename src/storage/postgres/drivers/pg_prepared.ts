@@ -58,19 +58,17 @@ export function preparedOn(client: object): PreparedStatements | undefined {
   return prepared;
 }
 
-let namesToken: string | undefined;
-
-/** Keeps our names apart from those of another copy of this library, which may have missed that they were dropped. */
-function token(): string {
-  return namesToken ??= crypto.randomUUID().slice(0, 8);
-}
-
 /** The statements that this library has prepared on one connection. Ask it directly before each one is sent. */
 export class PreparedStatements {
   readonly #client: PgClient;
   /** The connection's pool if a storage uses that, and otherwise the connection. */
   #pool: object = this;
   readonly #names = new Set<string>();
+  /**
+   * Keeps the names apart from those of another copy of this library, and of other connections: a PGlite server, as in
+   * `prisma dev`, looks direct but gives all of them one session.
+   */
+  readonly #suffix = crypto.randomUUID().slice(0, 8);
   #isDirect: boolean | undefined;
   /** How many statements could have been prepared if `#isDirect` had been known. */
   #missed = 0;
@@ -110,7 +108,7 @@ export class PreparedStatements {
   /** The name under which the driver should prepare a statement, if it should. `true` vouches for a pooler. */
   nameOf(statement: Statement, prepare: Prepare): string | undefined {
     if (prepare === false) return undefined;
-    const name = `${statement.name}_${token()}`;
+    const name = `${statement.name}_${this.#suffix}`;
     return this.#admit(name, prepare === true) ? name : undefined;
   }
 
@@ -121,7 +119,7 @@ export class PreparedStatements {
    * Close the connection if the message fails: its PREPARE may or may not have run.
    */
   executionOf(statement: Statement, parameters: readonly Parameter[]): string | undefined {
-    const name = `${statement.name}_${token()}_sql`;
+    const name = `${statement.name}_${this.#suffix}_sql`;
     const isPrepared = this.#names.has(name);
     if (!this.#admit(name, false)) return undefined;
     const execute = `execute ${name}(${parameters.map(literalOf).join(", ")})`;
