@@ -135,14 +135,19 @@ describe("a direct pg connection", () => {
     assert.deepEqual(rows, []);
   });
 
-  it("keeps the settings of a transaction that was left open on it", async () => {
-    await using all = await warm();
-    await all.pool.query("begin");
-    await all.shop.outbox.storage.claim({ worker: "w", limit: 1, receivers: [{ key: "bill", leaseMs: 1_000 }] });
-    const { rows } = await all.pool.query("show enable_seqscan");
-    await all.pool.query("rollback");
-    assert.deepEqual(rows, [{ enable_seqscan: "on" }]);
-  });
+  for (const driver of ["reports it", "cannot report it, as before 8.18"]) {
+    it(`keeps the settings of a transaction that was left open on it, if pg ${driver}`, async () => {
+      await using all = await warm();
+      if (driver !== "reports it") {
+        Object.assign(await all.pool.connect(), { getTransactionStatus: undefined }).release();
+      }
+      await all.pool.query("begin");
+      await all.shop.outbox.storage.claim({ worker: "w", limit: 1, receivers: [{ key: "bill", leaseMs: 1_000 }] });
+      const { rows } = await all.pool.query("show enable_seqscan");
+      await all.pool.query("rollback");
+      assert.deepEqual(rows, [{ enable_seqscan: "on" }]);
+    });
+  }
 
   it("keeps a failure's message out of SQL text", async () => {
     await using all = await warm();

@@ -38,8 +38,8 @@ export const pgPreparedMutants: readonly Mutant[] = [
     ["pg: a lost claim is sent again unprepared", "if (!isUnusable(error)) throw error;", "throw error;", "a claim"],
     [
       "pg: plans are not pinned in the application's transaction",
-      'statusOf(connection) === "T"',
-      "false",
+      "isIdlePgConnection(connection) ?",
+      "true ?",
       "left open",
     ],
     ["pg: only listed statements are inlined", "if (!statement.mayInline)", "if (false)", "out of SQL text"],

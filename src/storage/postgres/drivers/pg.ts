@@ -205,7 +205,7 @@ async function runPinned<Tx>(
   try {
     if (prepared?.isCheckDue) await run(connection, BACKEND_PID, [], false, timeoutMs);
     // In a transaction, such as a test's, the settings would outlast the message.
-    const execution = statusOf(connection) === "T" ? undefined : prepared?.executionOf(statement, parameters);
+    const execution = isIdlePgConnection(connection) ? prepared?.executionOf(statement, parameters) : undefined;
     const result = execution === undefined
       ? undefined
       : await runScript(connection, `${PIN_TRANSACTION}; ${execution}`, timeoutMs).catch((error) => {
