@@ -132,7 +132,8 @@ export class AttemptRunner implements Runner {
       soloDeliveriesOf(core),
       (members, maxWaitMs) => this.#onBatchClosed(members, maxWaitMs),
     );
-    const mayHoldSuccesses = options.runsUntilStopped === true && !options.serial;
+    // Middleware waits for the write, and may hold a lock or a connection meanwhile.
+    const mayHoldSuccesses = options.runsUntilStopped === true && !options.serial && !core.aroundDelivery;
     this.completer = new Completer(core, { ...options, outage, mayHoldSuccesses });
   }
 

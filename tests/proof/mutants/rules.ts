@@ -41,6 +41,9 @@ export const ruleMutants: readonly Mutant[] = [
       "a hand-over without a reply",
     ],
   ]),
+  ...mutantsOf("src/delivery/attempt_runner.ts", OUTBOX, [
+    ["a success is not held while middleware waits", " && !core.aroundDelivery;", ";", "keep a hook waiting"],
+  ]),
   ...mutantsOf("src/delivery/concurrency.ts", OVERLAPS, [
     ["a single slot waits for its commit", "Math.floor(Math.min(", "Math.ceil(Math.min(", "a single slot waits"],
   ]),

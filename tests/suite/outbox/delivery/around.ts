@@ -24,6 +24,7 @@ import { StoppedClock } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
 
 const forEver = () => new Promise<never>(() => {});
 const short = { lease: { milliseconds: 300 } };
@@ -563,6 +564,18 @@ export const aroundCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1, failed: 1 });
     assert.deepEqual((await given.events()).map(({ name }) => name), ["orders.placed", "audited"]);
   },
+
+  "a relay does not keep a hook waiting in order to group successes": aboutTime(async (given) => {
+    let lock = Promise.resolve();
+    const endedAt: number[] = [];
+    const aroundDelivery: AroundDelivery = (_, next) =>
+      lock = lock.then(next).then(() => void endedAt.push(Date.now()));
+    const outbox = given.outbox([onOrder("mail", () => {})], { aroundDelivery });
+    await given.fire(outbox, ...upTo(5).map((n) => order(n)));
+    await using _relay = await given.relay(outbox, { concurrency: 5 });
+    await waitFor(() => endedAt.length === 5, { what: "every hook to end" });
+    assert.equal(new Set(endedAt).size, 1);
+  }),
 
   "hooks compose with the first outermost": async (given) => {
     const steps: string[] = [];
