@@ -17,7 +17,7 @@ import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import type { Storage } from "../contract/storage.ts";
 import type { BunSqlClient } from "./drivers/bun_sql.ts";
 import { rejectNeonHttp, type Source } from "./drivers/detect.ts";
-import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg.ts";
+import type { PgConnection, PgPool, PgPoolConnection } from "./drivers/pg_shapes.ts";
 import type { PgliteClient } from "./drivers/pglite.ts";
 import type { PostgresJsClient, PostgresJsQuery, PostgresJsTransaction } from "./drivers/postgresjs/types.ts";
 import { secureSource } from "./connection/secure_source.ts";

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Pool, PoolClient, PoolConfig } from "pg";
-import { adaptPg, joinPg } from "../../../src/storage/postgres/drivers/pg.ts";
+import { adaptPg } from "../../../src/storage/postgres/drivers/pg.ts";
 import { MAX_STATEMENTS, STATEMENTS_WORTH_A_CHECK } from "../../../src/storage/postgres/drivers/pg_prepared.ts";
+import { joinPg } from "../../../src/storage/postgres/drivers/pg_transactions.ts";
 import { prepared } from "../../../src/storage/postgres/statements/statement.ts";
 import { onePgConnection, PgShop, type PgShopOptions, preparedRuns } from "../../suite/storage/pg_shop.ts";
 import { range } from "../../suite/storage/samples.ts";
@@ -139,7 +140,9 @@ describe("a direct pg connection", () => {
     it(`keeps the settings of a transaction that was left open on it, if pg ${driver}`, async () => {
       await using all = await warm();
       if (driver !== "reports it") {
-        Object.assign(await all.pool.connect(), { getTransactionStatus: undefined }).release();
+        const client = await all.pool.connect();
+        Reflect.set(client, "getTransactionStatus", undefined);
+        client.release();
       }
       await all.pool.query("begin");
       await all.shop.outbox.storage.claim({ worker: "w", limit: 1, receivers: [{ key: "bill", leaseMs: 1_000 }] });

@@ -34,7 +34,7 @@ export const connectionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/connection/limited_client.ts", POOLS, [
     ["Connections: work that has begun is not retried", "!hasBegun && ", "", "does not repeat work"],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/pg.ts", "tests/postgres/storage/begin.test.ts", [
+  ...mutantsOf("src/storage/postgres/drivers/pg_transactions.ts", "tests/postgres/storage/begin.test.ts", [
     [
       "Connections: an acknowledgement is in the message of its BEGIN",
       "result = await runScript(on, `${BEGIN}; ",

@@ -28,13 +28,15 @@ export const pgPreparedMutants: readonly Mutant[] = [
     ],
     ["pg: each copy and connection has its own names", "crypto.randomUUID().slice(0, 8)", '"0"', "two copies"],
   ]),
-  ...mutantsOf("src/storage/postgres/drivers/pg.ts", PREPARED, [
+  ...mutantsOf("src/storage/postgres/drivers/pg_transactions.ts", PREPARED, [
     [
       "pg: a lost acknowledgement is sent again unprepared",
       "if (execution === undefined || !isUnusable(error)) throw error;",
       "throw error;",
       "nothing autocommit",
     ],
+  ]),
+  ...mutantsOf("src/storage/postgres/drivers/pg.ts", PREPARED, [
     ["pg: a lost claim is sent again unprepared", "if (!isUnusable(error)) throw error;", "throw error;", "a claim"],
     [
       "pg: plans are not pinned in the application's transaction",

@@ -40,7 +40,8 @@ import {
   type Source,
 } from "../drivers/detect.ts";
 import { closingIdleConnections } from "../drivers/idle_connections.ts";
-import { hasQueue, isFull, isPgPool } from "../drivers/pg.ts";
+import { hasQueue, isFull } from "../drivers/pg_checkouts.ts";
+import { isPgPool } from "../drivers/pg_shapes.ts";
 import { detectingDeadlocks, isPglite } from "../drivers/pglite.ts";
 import { TimedTransaction, transact } from "./timed_transaction.ts";
 import {

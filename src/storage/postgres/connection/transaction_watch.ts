@@ -14,7 +14,7 @@ import { isPromise } from "../../../util/realm.ts";
 import { boundariesIn, type Boundary } from "../../connection/boundaries.ts";
 import type { QueryHandle } from "../../connection/query_handle.ts";
 import { Uncommitted } from "../drivers/errors.ts";
-import { isIdlePgConnection, isPgConnection } from "../drivers/pg.ts";
+import { isIdlePgConnection, isPgConnection } from "../drivers/pg_shapes.ts";
 import { checkReplies } from "../drivers/pg_replies.ts";
 import { isPgliteTransaction } from "../drivers/pglite.ts";
 import { checkPgClient, checkQuery, fieldKey } from "../drivers/private_members.ts";

@@ -4,16 +4,10 @@ import { QueryHandle } from "../../connection/query_handle.ts";
 import { adaptBunSql, type BunSqlClient, configureBunSql, isBunSql, joinBunSql } from "./bun_sql.ts";
 import type { Client, Joined, Setup } from "./client.ts";
 import { joinOrm } from "./orm.ts";
-import {
-  adaptPg,
-  configurePg,
-  isConnectionOfPool,
-  isIdlePgConnection,
-  isPgConnection,
-  isPgPool,
-  joinPg,
-  type PgPool,
-} from "./pg.ts";
+import { adaptPg, configurePg } from "./pg.ts";
+import { isConnectionOfPool } from "./pg_checkouts.ts";
+import { isIdlePgConnection, isPgConnection, isPgPool, type PgPool } from "./pg_shapes.ts";
+import { joinPg } from "./pg_transactions.ts";
 import { adaptPglite, isPglite, isPgliteTransaction, joinPglite, type PgliteClient } from "./pglite.ts";
 import {
   adaptPostgresJs,

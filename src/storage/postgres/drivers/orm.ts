@@ -1,6 +1,6 @@
 import type { QueryHandle } from "../../connection/query_handle.ts";
 import { checkCommit, watchBeneath } from "../connection/transaction_watch.ts";
-import { abortedPgConnections } from "./pg.ts";
+import { abortedPgConnections } from "./pg_checkouts.ts";
 import { type Joined, type Parameter, rollbackTo, type Row } from "./client.ts";
 
 /** The last statement queued on each transaction. ORMs do not promise to send concurrent statements in order. */
