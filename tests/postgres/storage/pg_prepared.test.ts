@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Pool, PoolClient, PoolConfig } from "pg";
+import { targetDigest } from "../../../src/storage/contract/keys.ts";
 import { adaptPg } from "../../../src/storage/postgres/drivers/pg.ts";
 import { MAX_STATEMENTS, STATEMENTS_WORTH_A_CHECK } from "../../../src/storage/postgres/drivers/pg_prepared.ts";
 import { joinPg } from "../../../src/storage/postgres/drivers/pg_transactions.ts";
@@ -162,6 +163,20 @@ describe("a direct pg connection", () => {
       1,
     );
     assert.deepEqual(all.sent.filter((sql) => sql.includes("card 4242")), []);
+  });
+
+  it("keeps the digest of a target, which may be a person's address, out of SQL text", async () => {
+    await using all = await warm();
+    const target = "ada@example.com";
+    await all.shop.outbox.storage.targets!.claim({
+      worker: "w",
+      receiver: { key: "bill", isOrdered: false, blocksOnDead: false },
+      leaseMs: 1_000,
+      quotas: [{ target, limit: 1 }],
+      window: 1,
+    });
+    assert.ok(all.sent.some((sql) => sql.includes("quota.max_rows")));
+    assert.deepEqual(all.sent.filter((sql) => sql.includes(targetDigest(target))), []);
   });
 
   it("serves two schemas", async () => {

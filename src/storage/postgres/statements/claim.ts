@@ -210,8 +210,6 @@ export function claimStatements(owed: string) {
     claimTargets: variants(({ depth, backoff }: { depth: number; backoff: Due["backoff"] }) =>
       statement({
         name: "claim_targets",
-        // The quotas name targets by digest, and only those of an ordered claim have keys.
-        mayInline: true,
         parameters: {
           receiverKey: parameter.text,
           quotas: QUOTAS,
