@@ -25,9 +25,13 @@ export function visibleForm(
   seen.add(value);
   // What stands for one value has no fields to hide, and neither have the objects inside it.
   if (input !== undefined && !isContainer(input)) onOpaque = undefined;
-  const inputs = onOpaque && isContainer(input) ? partsByName(input) : undefined;
-  const formOf = (part: unknown, key: string | number, calls: boolean = callsGetters): unknown =>
-    visibleForm(part, inputs?.get(String(key)), seen, onOpaque, calls);
+  let inputs: Map<string, unknown> | undefined;
+  const formOf = (part: unknown, key: string | number, calls: boolean = callsGetters): unknown => {
+    // Most objects hold only primitives, and need no index of the input.
+    if (Object(part) !== part) return part;
+    if (onOpaque && isContainer(input)) inputs ??= partsByName(input);
+    return visibleForm(part, inputs?.get(String(key)), seen, onOpaque, calls);
+  };
   if (Array.isArray(value) || isInstance(value, Set)) return Array.from(value, (part, index) => formOf(part, index));
   const isMap = isInstance(value, Map);
   if (isMap && !value.keys().every((key) => typeof key === "string")) return formOf([...value], "");
