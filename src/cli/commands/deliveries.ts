@@ -86,7 +86,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const lists = { statuses: nonEmpty(args.statuses), receivers: nonEmpty(args.receivers), deliveryIds };
     const filters = definedOptions({ ...lists, target, key, eventId, error, fingerprint, since, until, after });
     await warnUnknownReceivers(app, args.receivers);
-    const { deliveries, next, ids = deliveries.map(({ id }) => id) } = onlyIds && args.limit === undefined
+    const { deliveries, ids, next } = onlyIds && args.limit === undefined
       ? await readAllIds(app.outbox, filters)
       : await readPages(app.outbox, filters, args.limit ?? DEFAULT_LIMIT);
     // A deleted event can still have deliveries.
@@ -107,9 +107,9 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   });
 }
 
-/** What the command found. With `ids`, the deliveries themselves were not read. */
+/** What the command found. `deliveries` is empty if only the ids were read. */
 interface Found extends DeliveryPage {
-  readonly ids?: string[];
+  readonly ids: string[];
 }
 
 async function readAllIds(outbox: Outbox, options: ListDeliveriesOptions): Promise<Found> {
@@ -129,7 +129,9 @@ async function readPages(outbox: Outbox, options: ListDeliveriesOptions, limit: 
       limit: Math.min(PAGE_ROWS, limit - deliveries.length),
     });
     deliveries.push(...page.deliveries);
-    if (page.next === null || deliveries.length === limit) return { deliveries, next: page.next };
+    if (page.next === null || deliveries.length === limit) {
+      return { deliveries, ids: deliveries.map(({ id }) => id), next: page.next };
+    }
     after = page.next;
     progress.at(deliveries.length);
   }
