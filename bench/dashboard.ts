@@ -15,7 +15,7 @@ import { DELIVERIES_PER_EVENT, storeRows } from "./harness/stored_rows.ts";
 
 /** In events. */
 const [SETTLED, OWED] = [250_000, 25_000];
-/** For a page, unless the deliveries are dead: several pages count or group all of those. */
+/** For a page, unless the deliveries are dead: several pages count all of those. */
 const LIMIT_MS = 1000;
 const FINGERPRINT = fingerprintOf("Error: timeout for order 1");
 
@@ -26,6 +26,7 @@ const { values, positionals } = parseArgs({
 const deadEvery = values.dead ? 1 : 20;
 const deadEvents = SETTLED / deadEvery;
 const dead = deadEvents * DELIVERIES_PER_EVENT;
+const lastDeadId = String((SETTLED + 1) * DELIVERIES_PER_EVENT - 1);
 
 const pagesOf = (idOf: (n: number) => string): Record<string, string> => ({
   "Overview": "overview",
@@ -66,16 +67,16 @@ const COMMANDS: Record<string, string> = {
   "failed": `"count":${OWED / 5 * DELIVERIES_PER_EVENT}`,
   "dead": `"count":${dead}`,
   "dead --target absent": `"count":0`,
-  "dead --ids": "1000000",
+  "dead --ids": lastDeadId,
   "deliveries --status dead": `"status":"dead"`,
-  "deliveries --status dead --ids": "1000000",
+  "deliveries --status dead --ids": lastDeadId,
   "show 80": `"key":"order-20"`,
   "requeue --dry-run": `"requeued":${dead}`,
   [`dismiss --fingerprint ${FINGERPRINT} --reason gone --dry-run`]: `"dismissed":${dead}`,
   "cancel --receiver hooks --reason gone --dry-run": `"cancelled":${deadEvents + OWED}`,
   "prune --older-than 1s --dry-run": `"events":${SETTLED}`,
   "prune --older-than 1s --limit 1 --yes": `"events":1,`,
-  "replay --status dead --target customer-4 --yes": `"reopened":${values.dead ? 500 : 100}`,
+  "replay --status dead --target customer-4 --yes": `"reopened":${SETTLED / (values.dead ? 500 : 2500)}`,
   "requeue --limit 1000 --yes": `"requeued":1000`,
   "dismiss --status dead --reason gone --limit 1000 --yes": `"dismissed":1000`,
   "--once --limit 100": `"succeeded":100`,
