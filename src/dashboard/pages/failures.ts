@@ -1,5 +1,12 @@
 import { html } from "hono/html";
-import { deliveryErrors, type ErrorGroup, type ErrorGroups, messageErrors } from "../../operations/summaries/errors.ts";
+import {
+  deliveryErrors,
+  type ErrorGroup,
+  type ErrorGroups,
+  MAX_GROUPED_ROWS,
+  messageErrors,
+} from "../../operations/summaries/errors.ts";
+import { owedCommand } from "../../util/command_line.ts";
 import { currentUrl, type PageContext } from "../request.ts";
 import {
   actionButton,
@@ -31,7 +38,7 @@ export async function failuresPage(context: PageContext): Promise<Page> {
 }
 
 /** Lists groups of deliveries with their targets and actions. */
-export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
+export function deliveryGroups(context: PageContext, { groups, omitted, isPartial }: ErrorGroups): Content {
   if (groups.length === 0) return empty("No failures", "No failed or dead deliveries were found.");
   const items = groups.map((group) => {
     const { owner: receiver, status, fingerprint, examples } = group;
@@ -41,7 +48,7 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
       heading: [
         badge(status),
         link(receiver, "receiver", { key: receiver }),
-        link(plural(group.count, "delivery"), "deliveries", { receiver, status, fingerprint }),
+        link(sizeOf(group, "delivery", isPartial), "deliveries", { receiver, status, fingerprint }),
       ],
       actions: [
         deliveryLink(examples[0]!, "Inspect"),
@@ -54,17 +61,23 @@ export function deliveryGroups(context: PageContext, { groups, omitted }: ErrorG
       examples: examples.map((id) => deliveryLink(id)),
     });
   });
-  return [items, omittedNote(omitted, "delivery")];
+  const caveat = isPartial &&
+    partialNote("failed deliveries", "dead or orphaned", [
+      code(owedCommand("failed")),
+      " and ",
+      code(owedCommand("dead")),
+    ]);
+  return [caveat, items, omittedNote(omitted, "delivery")];
 }
 
-function messageGroups(context: PageContext, { groups, omitted }: ErrorGroups): Content {
+function messageGroups(context: PageContext, { groups, omitted, isPartial }: ErrorGroups): Content {
   if (groups.length === 0) return empty("No failures", "No parked or dead messages were found in this database.");
   const items = groups.map((group) => {
     const { owner: consumer, status, fingerprint, examples } = group;
     return groupItem(context, group, {
       id: `consumer ${consumer}`,
       // The query reports a message that awaits a retry as "failed", like a delivery, but its status is "parked".
-      heading: [badge(status === "failed" ? "parked" : status), consumer, muted(plural(group.count, "message"))],
+      heading: [badge(status === "failed" ? "parked" : status), consumer, muted(sizeOf(group, "message", isPartial))],
       actions: [
         link("Inspect", "message", { id: examples[0] }),
         status === "dead" && [
@@ -75,7 +88,22 @@ function messageGroups(context: PageContext, { groups, omitted }: ErrorGroups): 
       examples: examples.map((id) => link(code(id), "message", { id })),
     });
   });
-  return [items, omittedNote(omitted, "message")];
+  const caveat = isPartial && partialNote("parked messages", "dead", code(owedCommand("messages dead")));
+  return [caveat, items, omittedNote(omitted, "message")];
+}
+
+function sizeOf({ count }: ErrorGroup, noun: string, isPartial: boolean): string {
+  return `${isPartial ? "at least " : ""}${plural(count, noun)}`;
+}
+
+function partialNote(retrying: string, ended: string, commands: Content): Content {
+  const limit = formatCount(MAX_GROUPED_ROWS);
+  return note([
+    `This list is partial: it covers only the newest ${limit} ${retrying} and the newest ${limit} ${ended} ones. `,
+    "An action previews all that match its group. For exact counts, run ",
+    commands,
+    ".",
+  ]);
 }
 
 function omittedNote({ groups, rows }: ErrorGroups["omitted"], noun: string): Content {

@@ -11,8 +11,11 @@ const MAX_GROUPS = 50;
 const MAX_EXAMPLES = 20;
 const MAX_TARGETS = 5;
 
-/** Bounds the memory that grouping takes, and how long it blocks the event loop. */
-const BATCH_DELIVERIES = 100_000;
+/**
+ * How many of the newest rows that await a retry are grouped, and how many that have ended. Each may have an error of
+ * its own, so this bounds the time and memory of a page that refreshes itself.
+ */
+export const MAX_GROUPED_ROWS = 50_000;
 
 type FailureRow = Pick<DeliverySample, "id" | "status" | "atMs" | "error"> & Pick<ErrorCounts, "owner">;
 
@@ -26,7 +29,7 @@ interface ErrorEntry {
   readonly exampleId: string;
 }
 
-/** All deliveries or messages with the same owner, status and error fingerprint. */
+/** The deliveries or messages with the same owner, status and error fingerprint. */
 export interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
   readonly fingerprint: string;
   readonly count: number;
@@ -48,11 +51,17 @@ export interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
 export interface ErrorGroups {
   readonly groups: readonly ErrorGroup[];
   readonly omitted: { readonly groups: number; readonly rows: number };
+  /** Whether older rows may have been left out. Any count may then be too low, and any group missing. */
+  readonly isPartial: boolean;
 }
 
 /** Groups the failing, dead and orphaned deliveries of one receiver or all. */
-export async function deliveryErrors(core: Core, receiverKey?: string): Promise<ErrorGroups> {
-  const { groups, omitted } = await groupByFingerprint(deliveryCounts(core, receiverKey));
+export async function deliveryErrors(
+  core: Core,
+  receiverKey?: string,
+  maxRows: number = MAX_GROUPED_ROWS,
+): Promise<ErrorGroups> {
+  const { groups, ...rest } = groupByFingerprint(await deliveryCounts(core, receiverKey ?? null, maxRows), maxRows);
   const targets = groups.flatMap(({ owner, targets }) => targets.map((one) => ({ ...one, receiverKey: owner })));
   const shown = await maskTargets(core, targets);
   return {
@@ -60,22 +69,23 @@ export async function deliveryErrors(core: Core, receiverKey?: string): Promise<
       ...group,
       targets: group.targets.map((one) => ({ ...one, target: shown.shift()! })),
     })),
-    omitted,
+    ...rest,
   };
 }
 
-async function* deliveryCounts(
-  { storage: { operations: { deliveryLog }, samples }, clock }: Core,
-  receiverKey: string | undefined,
-): AsyncGenerator<ErrorCounts[]> {
-  if (isSupported(deliveryLog.errorCounts)) return yield* deliveryLog.errorCounts(receiverKey, BATCH_DELIVERIES);
-  const rows = await samples.failures(receiverKey ?? null, ALL_ROWS, clock.now());
-  yield countRows(rows.map((row) => ({ ...row, owner: row.receiverKey })));
+async function deliveryCounts(
+  { storage: { samples }, clock }: Core,
+  receiverKey: string | null,
+  maxRows: number,
+): Promise<ErrorCounts[]> {
+  if (isSupported(samples.deliveryErrors)) return await samples.deliveryErrors(receiverKey, maxRows);
+  const rows = await samples.failures(receiverKey, ALL_ROWS, clock.now());
+  return countRows(rows.map((row) => ({ ...row, owner: row.receiverKey })));
 }
 
 /** Groups consumers' failing and dead messages. */
-export async function messageErrors(core: Core): Promise<ErrorGroups> {
-  return await groupByFingerprint([await messageCounts(core)]);
+export async function messageErrors(core: Core, maxRows: number = MAX_GROUPED_ROWS): Promise<ErrorGroups> {
+  return groupByFingerprint(await messageCounts(core, maxRows), maxRows);
 }
 
 /** Counts consumers' failing and dead messages. */
@@ -84,8 +94,8 @@ export async function countFailedMessages({ storage: { samples } }: Core): Promi
   return (await samples.messages(ALL_ROWS)).length;
 }
 
-async function messageCounts({ storage: { samples } }: Core): Promise<ErrorCounts[]> {
-  if (isSupported(samples.messageErrors)) return await samples.messageErrors();
+async function messageCounts({ storage: { samples } }: Core, maxRows: number): Promise<ErrorCounts[]> {
+  if (isSupported(samples.messageErrors)) return await samples.messageErrors(maxRows);
   const rows = await samples.messages(ALL_ROWS);
   return countRows(rows.map((row) => ({ ...row, owner: row.consumer, id: row.messageId })));
 }
@@ -103,79 +113,53 @@ function entryOf([error, target, count, firstMs, lastMs, exampleId]: ErrorCount)
   return { error, target, count, firstMs, lastMs, exampleId };
 }
 
-async function groupByFingerprint(
-  batches: AsyncIterable<readonly ErrorCounts[]> | Iterable<readonly ErrorCounts[]>,
-): Promise<ErrorGroups> {
-  const tallies = new Map<string, Tally>();
-  for await (const batch of batches) {
-    // One text recurs for every target, and fingerprinting takes most of the time.
-    const known = new Map<string | null, string>();
-    const fingerprintOnce = ({ error }: ErrorEntry): string =>
-      known.get(error) ?? known.set(error, fingerprintOf(error)).get(error)!;
-    for (const { owner, status, errors } of batch) {
-      const byFingerprint = Map.groupBy(errors.map(entryOf), fingerprintOnce);
-      for (const [fingerprint, entries] of byFingerprint) {
-        const key = `${status} ${fingerprint} ${owner}`;
-        if (!tallies.has(key)) tallies.set(key, new Tally(owner, status, fingerprint));
-        tallies.get(key)!.add(entries);
-      }
-    }
+function groupByFingerprint(counts: readonly ErrorCounts[], maxRows: number): ErrorGroups {
+  // One text recurs for every target, and fingerprinting takes most of the time.
+  const known = new Map<string | null, string>();
+  function fingerprintOnce({ error }: ErrorEntry): string {
+    let fingerprint = known.get(error);
+    if (fingerprint === undefined) known.set(error, fingerprint = fingerprintOf(error));
+    return fingerprint;
   }
-  const all = [...tallies.values()];
+  const all = counts.flatMap(({ owner, status, errors }) =>
+    Array.from(
+      Map.groupBy(errors.map(entryOf), fingerprintOnce),
+      ([fingerprint, entries]) => ({ owner, status, fingerprint, count: countOf(entries), entries }),
+    )
+  );
   // Ties have a fixed order, so that a refresh does not move buttons under the pointer.
   all.sort((a, b) =>
     b.count - a.count || compareStrings(a.owner, b.owner) || compareStrings(a.status, b.status) ||
     compareStrings(a.fingerprint, b.fingerprint)
   );
+  // A storage wrapper may drop the limit. A total above it is therefore complete.
+  const isPartial = Map.groupBy(all, ({ status }) => status === "failed").values().some((kind) =>
+    countOf(kind) === maxRows
+  );
   const rest = all.splice(MAX_GROUPS);
   return {
-    groups: all.map((tally) => tally.toGroup()),
-    omitted: { groups: rest.length, rows: rest.reduce((sum, { count }) => sum + count, 0) },
+    groups: all.map(({ entries, ...group }) => ({ ...group, ...detailsOf(entries) })),
+    omitted: { groups: rest.length, rows: countOf(rest) },
+    isPartial,
   };
 }
 
-/** What is kept of a group's entries: their totals, and only the latest ones. */
-class Tally {
-  readonly owner: string;
-  readonly status: ErrorCounts["status"];
-  readonly fingerprint: string;
-  count = 0;
-  #firstMs = Infinity;
-  #latestFirst: ErrorEntry[] = [];
-  readonly #targets = new Map<string, ErrorGroup["targets"][number]>();
+function detailsOf(entries: readonly ErrorEntry[]): Omit<ErrorGroup, "owner" | "status" | "fingerprint" | "count"> {
+  const latestFirst = entries.toSorted((a, b) => b.lastMs - a.lastMs);
+  const { error, lastMs } = latestFirst[0]!;
+  const byTarget = Map.groupBy(entries, ({ target }) => target);
+  byTarget.delete("");
+  return {
+    error: shownError(error),
+    firstMs: entries.reduce((min, { firstMs }) => Math.min(min, firstMs), lastMs),
+    lastMs,
+    targets: Array.from(byTarget, ([target, own]) => ({ target, count: countOf(own), deliveryId: own[0]!.exampleId }))
+      .sort((a, b) => b.count - a.count || compareStrings(a.target, b.target)).slice(0, MAX_TARGETS),
+    targetCount: byTarget.size,
+    examples: latestFirst.slice(0, MAX_EXAMPLES).map(({ exampleId }) => exampleId),
+  };
+}
 
-  constructor(owner: string, status: ErrorCounts["status"], fingerprint: string) {
-    this.owner = owner;
-    this.status = status;
-    this.fingerprint = fingerprint;
-  }
-
-  add(entries: readonly ErrorEntry[]): void {
-    for (const { target, count, firstMs, exampleId } of entries) {
-      this.count += count;
-      this.#firstMs = Math.min(this.#firstMs, firstMs);
-      if (target === "") continue;
-      const { count: earlier = 0, deliveryId = exampleId } = this.#targets.get(target) ?? {};
-      this.#targets.set(target, { target, count: earlier + count, deliveryId });
-    }
-    this.#latestFirst = this.#latestFirst.concat(entries).sort((a, b) => b.lastMs - a.lastMs).slice(0, MAX_EXAMPLES);
-  }
-
-  toGroup(): ErrorGroup {
-    const { owner, status, fingerprint, count } = this;
-    const { error, lastMs } = this.#latestFirst[0]!;
-    return {
-      owner,
-      status,
-      fingerprint,
-      count,
-      error: shownError(error),
-      firstMs: this.#firstMs,
-      lastMs,
-      targets: [...this.#targets.values()].sort((a, b) => b.count - a.count || compareStrings(a.target, b.target))
-        .slice(0, MAX_TARGETS),
-      targetCount: this.#targets.size,
-      examples: this.#latestFirst.map(({ exampleId }) => exampleId),
-    };
-  }
+function countOf(entries: readonly { readonly count: number }[]): number {
+  return entries.reduce((sum, { count }) => sum + count, 0);
 }

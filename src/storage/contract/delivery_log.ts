@@ -1,5 +1,4 @@
 import type { Instant } from "../../util/instant.ts";
-import type { ErrorCounts } from "./samples.ts";
 import type { Status } from "./states.ts";
 
 /** A delivery's status in a list. `scheduled` is a pending delivery whose due time is in the future. */
@@ -107,11 +106,6 @@ export interface BackendDeliveryLog extends StorageDeliveryLog {
     maxRows: number,
     now?: Instant,
   ): Promise<Record<ListedStatus, StatusCount>>;
-  /**
-   * Counts the failed, dead and orphaned deliveries of one receiver, or of all, by error. It yields the counts of
-   * `batchRows` deliveries at a time, because every one of them may have an error of its own.
-   */
-  errorCounts(receiverKey: string | undefined, batchRows: number): AsyncIterable<ErrorCounts[]>;
   /** Like `list`, but returns only the fields that identify each delivery, and the rows in any order. */
   identify(
     match: Omit<DeliverySearch, "statuses">,

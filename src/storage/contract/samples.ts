@@ -127,8 +127,13 @@ export interface StorageSamples {
   clock(now?: Instant): Promise<number>;
   /** Counts the deliveries of each receiver, or of one, if it has unsuccessful or owed rows. Ignores `size`. */
   queues(size: number, now?: Instant, receiverKey?: string): Promise<QueueSample[]>;
-  /** Counts the failed and dead messages of all consumers by error. */
-  messageErrors?(): Promise<ErrorCounts[]>;
+  /**
+   * Counts the failed, dead and orphaned rows of one receiver, or of all, by error. With `size`, it counts only that many
+   * of the newest failed rows, and as many of the others.
+   */
+  deliveryErrors?(receiverKey: string | null, size?: number): Promise<ErrorCounts[]>;
+  /** Counts the failed and dead messages of all consumers by error. With `size`, only the newest `size` of each. */
+  messageErrors?(size?: number): Promise<ErrorCounts[]>;
   /** Counts the deliveries of one receiver, or of all, by when they ended, and failed ones by their last attempt. */
   outcomes?(receiverKey: string | null, buckets: TimeBuckets): Promise<OutcomeCount[]>;
   /** Returns a receiver's first owed rows in claim order. */
@@ -137,7 +142,7 @@ export interface StorageSamples {
   blockedKeys(receiverKey: string, size: number): Promise<{ key: string; eventId: string; deliveryId?: string }[]>;
   /** Returns up to `size` events with this correlation id and the event with that id, in any order. */
   chain(correlationId: string, size: number): Promise<ChainEvent[]>;
-  /** Returns the newest `size` failed, dead and orphaned rows each, per receiver. */
+  /** Returns the newest `size` failed, dead and orphaned rows each, per receiver. For counts, use `deliveryErrors`. */
   failures(receiverKey: string | null, size: number, now?: Instant): Promise<DeliverySample[]>;
   /** Returns the newest deliveries; `pending` includes scheduled ones. For counts, use `outcomes`. */
   activity(size: number): Promise<ActivitySample[]>;
@@ -147,6 +152,6 @@ export interface StorageSamples {
 
 /** Adds the reads that are not part of the public `Storage`. */
 export interface BackendSamples extends Required<StorageSamples> {
-  /** The total of `messageErrors`, without reading any error. */
+  /** Counts the failed and dead messages of all consumers, without reading their errors. */
   countFailedMessages(): Promise<number>;
 }

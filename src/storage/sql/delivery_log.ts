@@ -11,6 +11,7 @@ import type {
 import { byId } from "./claimed.ts";
 import { countIf, epochMs, flag, instant, integer, mapped, nullable, text } from "./columns.ts";
 import {
+  IGNORE_LEASES,
   isMatch,
   isOfReceivers,
   isOwedStatus,
@@ -21,7 +22,6 @@ import {
   type StatusInputs,
 } from "./delivery_search.ts";
 import type { Dialect } from "./dialect.ts";
-import { deliveryErrorCounts } from "./error_counts.ts";
 import { dueSince, eventColumnOf, isOfTarget, isScheduled } from "./fragments.ts";
 import { NewestMatches } from "./newest_matches.ts";
 import { Reader } from "./reader.ts";
@@ -35,9 +35,6 @@ const ENDED = ["dead", "orphaned", "cancelled"] as const;
 
 /** Small, because a search for a common error fills its page from the first batch. */
 const FIRST_ERROR_BATCH = 1000;
-
-/** Stands in for `isRunning` in a read whose result does not depend on it. */
-const IGNORE_LEASES = raw("false");
 
 /**
  * Implements `BackendDeliveryLog`.
@@ -90,9 +87,6 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
         below = batch.map(({ id }) => id).reduce((lowest, id) => byId(lowest, id) < 0 ? lowest : id);
       }
     },
-
-    errorCounts: (receiverKey, batchRows) =>
-      deliveryErrorCounts(new Reader(runner, "summarize the outbox", "byIndexes"), db, receiverKey, batchRows),
 
     async count(match, maxRows, now) {
       const reader = readerOf(match);

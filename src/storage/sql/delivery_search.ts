@@ -14,6 +14,9 @@ export interface StatusInputs {
   readonly now: Now;
 }
 
+/** Stands in for `isRunning` in a read whose result does not depend on it. */
+export const IGNORE_LEASES: Sql = raw("false");
+
 /** Chooses the filter that is likely to leave the fewest candidates. */
 export function pathOf({ ids, eventId, key, statuses, receiverKeys }: DeliverySearch): SearchPath {
   if (ids !== undefined) return { by: "ids", ids: validIds(ids) };

@@ -86,8 +86,3 @@ export function consumersOf(table: Sql): Sql {
     )
     select consumers.consumer from consumers`;
 }
-
-/** When a delivery ended or, if it is owed, may next be claimed. */
-export function endedOrAvailableAt(delivery: string): string {
-  return `coalesce(${delivery}.completed_at, ${delivery}.available_at)`;
-}

@@ -35,19 +35,17 @@ export class NewestMatches {
    * Returns the result of one call of `read`, so the rows are from one snapshot.
    *
    * @param read reads up to `limit` matches below the id `below`; see `selectNewest` for its argument
-   * @param countOf how many matches a result stands for
    */
   async page<Row>(
     below: string | undefined,
     limit: number,
     read: (lowestId?: string) => Promise<Row[]>,
-    countOf: (rows: readonly Row[]) => number = (rows) => rows.length,
   ): Promise<Row[]> {
     if (below === undefined) return await read();
     for (let size = 2 * limit; await this.#hasEntries(ENTRIES_PER_ROW * size); size *= 4) {
       const lowestId = await this.#endOfWindow(below, size);
       const rows = await read(lowestId ?? "0");
-      if (lowestId === undefined || countOf(rows) === limit) return rows;
+      if (lowestId === undefined || rows.length === limit) return rows;
     }
     return await read();
   }
@@ -71,7 +69,7 @@ export class NewestMatches {
     return count <= this.#knownEntries;
   }
 
-  /** The id at which the next `size` deliveries end. Undefined if there are no more than that. */
+  /** The id that follows the next `size` deliveries below the cursor. Undefined if there is none. */
   async #endOfWindow(below: string, size: number): Promise<string | undefined> {
     const db = this.#db;
     const [end] = await this.#reader.rows({

@@ -1,9 +1,10 @@
 import { isEventId } from "../../util/uuid.ts";
-import type { BackendSamples, DeliverySample, MessageSample } from "../contract/samples.ts";
+import type { ListedStatus } from "../contract/delivery_log.ts";
+import type { BackendSamples, DeliverySample, ErrorCount, ErrorCounts, MessageSample } from "../contract/samples.ts";
 import { type ColumnsOf, epochMs, integer, nullable, text } from "./columns.ts";
+import { IGNORE_LEASES, selectNewest } from "./delivery_search.ts";
 import type { Dialect } from "./dialect.ts";
-import { byOwnerAndStatus, type ErrorGroup } from "./error_counts.ts";
-import { endedOrAvailableAt, statusOf } from "./fragments.ts";
+import { statusOf } from "./fragments.ts";
 import { Reader } from "./reader.ts";
 import type { Runner } from "./runner.ts";
 import { raw, type Sql, sql } from "./template.ts";
@@ -12,6 +13,19 @@ const WHAT = "summarize the outbox";
 
 /** Messages with one error are split by id into this many counts, because the examples are the only links to them. */
 const MESSAGE_EXAMPLES = 20;
+
+/** The highest limit that every database accepts. */
+const NO_LIMIT = 2 ** 31 - 1;
+
+/** A group of deliveries or messages with the same error; see `ErrorCount`. */
+interface ErrorGroup extends Pick<ErrorCounts, "owner" | "status"> {
+  readonly error: string | null;
+  readonly target: string;
+  readonly count: number;
+  readonly firstMs: number;
+  readonly lastMs: number;
+  readonly exampleId: string;
+}
 
 /**
  * Implements `StorageSamples`. Some results are tuples, because the released contract declares them so.
@@ -61,15 +75,40 @@ export function samplesOn(runner: Runner): BackendSamples {
       return deliveries.map(({ receiverKey, status, sinceMs, lagMs }) => [receiverKey, status, sinceMs, lagMs]);
     },
 
+    /** Counts the failed, dead and orphaned deliveries by receiver, status, error and target. */
+    async deliveryErrors(receiverKey, size = NO_LIMIT) {
+      const receiver = db.bytewise("delivery.receiver_key");
+      const error = db.grouped("delivery.last_error");
+      const target = db.grouped("delivery.target");
+      const groups = await reader.manyRows<ErrorGroup>({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from (${failedDeliveries(db, receiverKey, size)}) delivery
+            group by ${receiver}, delivery.status, ${error.key}, ${target.key}`,
+        columns: {
+          owner: text(receiver),
+          status: text("delivery.status"),
+          error: nullable(text(error.value)),
+          target: text(target.value),
+          count: integer("count(*)"),
+          firstMs: epochMs(`min(${endedOrAvailableAt("delivery")})`),
+          lastMs: epochMs(`max(${endedOrAvailableAt("delivery")})`),
+          exampleId: text("max(delivery.id)"),
+        },
+      });
+      return byOwnerAndStatus(groups);
+    },
+
     /** Counts the failed and dead messages by consumer, status and error; see also `MESSAGE_EXAMPLES`. */
-    async messageErrors() {
+    async messageErrors(size) {
       const consumer = db.bytewise("failure.consumer");
       const error = db.grouped("failure.last_error");
       const groups = await reader.manyRows<ErrorGroup>({
         sql: (columns) =>
           sql`
             select ${columns}
-            from (${failedMessages(db)}) failure
+            from (${failedMessages(db, size)}) failure
             group by ${consumer}, failure.status, ${error.key}, ${raw(`failure.id % ${MESSAGE_EXAMPLES}`)}`,
         columns: {
           owner: text(consumer),
@@ -180,6 +219,22 @@ export function samplesOn(runner: Runner): BackendSamples {
   };
 }
 
+function byOwnerAndStatus(groups: readonly ErrorGroup[]): ErrorCounts[] {
+  const collected = Map.groupBy(groups, ({ owner, status }) => `${status} ${owner}`);
+  return Array.from(collected.values(), (members) => {
+    const { owner, status } = members[0]!;
+    return { owner, status, errors: members.map(errorCountOf) };
+  });
+}
+
+function errorCountOf({ error, target, count, firstMs, lastMs, exampleId }: ErrorGroup): ErrorCount {
+  return [error, target, count, firstMs, lastMs, exampleId];
+}
+
+function endedOrAvailableAt(delivery: string): string {
+  return `coalesce(${delivery}.completed_at, ${delivery}.available_at)`;
+}
+
 function deliveryColumns(delivery: string): ColumnsOf<DeliverySample> {
   return {
     id: text(`${delivery}.id`),
@@ -194,6 +249,20 @@ function deliveryColumns(delivery: string): ColumnsOf<DeliverySample> {
 /** Looks up one column of a delivery that has not succeeded. `id` is an SQL expression. */
 function deliveryColumnById(db: Dialect, id: string, column: "event_id" | "last_error"): Sql {
   return sql`(select by_id.${raw(column)} from ${db.table("deliveries")} by_id where by_id.id = ${raw(id)})`;
+}
+
+/** Selects the newest `limit` deliveries that await a retry, and the newest `limit` that are dead or orphaned. */
+function failedDeliveries(db: Dialect, receiverKey: string | null, limit: number): Sql {
+  const receiverKeys = receiverKey === null ? undefined : [receiverKey];
+  const columns = raw(`delivery.id, delivery.receiver_key, delivery.target, delivery.status,
+    delivery.available_at, delivery.completed_at, delivery.last_error`);
+  // `failed` matches a delivery whether or not it is running.
+  const newest = (...statuses: ListedStatus[]): Sql =>
+    selectNewest(db, { statuses, receiverKeys }, limit, { isRunning: IGNORE_LEASES, now: undefined })(columns);
+  return sql`
+    select * from (${newest("failed")}) failed
+    union all
+    select * from (${newest("dead", "orphaned")}) ended`;
 }
 
 /** Selects the messages that are dead or await a retry: all of them, or the newest `limit` of each kind. */

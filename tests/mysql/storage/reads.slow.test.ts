@@ -4,7 +4,6 @@ import { describe, it } from "node:test";
 import { createPool, type PoolOptions } from "mysql2";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import type { EndedRecord, FailedRecord, RetryableRecord } from "../../../src/storage/contract/operations.ts";
-import type { BackendDeliveryLog } from "../../../src/storage/contract/delivery_log.ts";
 import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { orderKeyOf } from "../../../src/storage/contract/keys.ts";
@@ -77,7 +76,7 @@ async function readAll({ operations, samples }: Storage): Promise<Map<string, un
   const [log, events] = [operations.deliveryLog!, operations.eventLog!];
   const errors = (counts: ErrorCounts[]) => sorted(counts.map((one) => ({ ...one, errors: sorted(one.errors) })));
   await add("queues", samples!.queues(1000, NOW).then(sorted));
-  await add("errors", Array.fromAsync((log as BackendDeliveryLog).errorCounts(undefined, 40), errors));
+  await add("errors", samples!.deliveryErrors!(null).then(errors));
   await add("outcomes", samples!.outcomes!(null, { sinceMs: START_MS + 10, widthMs: 50, count: 7 }).then(sorted));
   await add("failures", samples!.failures(null, 3).then(sorted));
   await add("activity", samples!.activity(150).then(sorted));

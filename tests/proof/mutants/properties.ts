@@ -87,8 +87,8 @@ export const propertyMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/summaries/errors.ts", "tests/core/dashboard/libsql.test.ts", [
     [
       "the dashboard counts any failures exactly",
-      "this.count += count;",
-      "this.count += 1;",
+      "return entries.reduce((sum, { count }) => sum + count, 0);",
+      "return entries.length;",
       "agree with plain SQL",
     ],
   ]),

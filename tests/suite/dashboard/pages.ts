@@ -17,7 +17,10 @@ import {
   receiver,
   RetryAfter,
 } from "../../../mod.ts";
+import { coreOf } from "../../../src/core.ts";
 import { fingerprintOf } from "../../../src/operations/shared/fingerprint.ts";
+import { messageErrors } from "../../../src/operations/summaries/errors.ts";
+import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
@@ -308,6 +311,12 @@ export function pageTests(backend: Backend): void {
         assert.match(await shop.read(""), /4 parked or dead messages/);
       }
       assert.match(await shop.read("failures"), /Dead billing 2 messages .* Parked billing 1 message/);
+      const core = coreOf(shop.outbox, "group");
+      const totalOf = async (maxRows: number) => {
+        const { groups, isPartial } = await messageErrors(core, maxRows);
+        return [groups.reduce((sum, { count }) => sum + count, 0), isPartial];
+      };
+      assert.deepEqual([await totalOf(2), await totalOf(4)], [[3, true], [4, false]]);
       const sampled = await shop.outbox.storage.samples!.messages(2);
       assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);
       assert.match(await shop.read("message&id=invalid"), /billing Dead .* Attempt 1 failed/);
@@ -319,6 +328,23 @@ export function pageTests(backend: Backend): void {
         assert.equal(response.headers.get("location"), `?page=failures&done=${action}&count=${count}`);
       }
       assert.doesNotMatch(await shop.read("failures"), /Dead billing/);
+    });
+
+    it("say when a list of failures is partial", async () => {
+      await using shop = await openShop(backend, [mail]);
+      const samples = shop.outbox.storage.samples!;
+      const dead = (owner: string, count: number): Promise<ErrorCounts[]> =>
+        Promise.resolve([{ owner, status: "dead", errors: [["Error: refused", "", count, 0, 0, "1"]] }]);
+      samples.deliveryErrors = (_, size) => dead("mail", size!);
+      samples.messageErrors = (size) => dead("billing", size! - 1);
+      const partial = /This list is partial: .* run owed failed .*owed dead.* Dead mail at least 50,000 deliveries/;
+      assert.match(await shop.read("receiver&key=mail"), partial);
+      const page = await shop.read("failures");
+      assert.match(page, partial);
+      assert.match(page, /Consumers Dead billing 49,999 messages/);
+
+      samples.messageErrors = (size) => dead("billing", size!);
+      assert.match(await shop.read("failures"), /Consumers This list is partial: .* billing at least 50,000 messages/);
     });
 
     it("nest events by cause", async () => {

@@ -19,6 +19,7 @@ import { coreOf } from "../../../../src/core.ts";
 import { deliveryErrors } from "../../../../src/operations/summaries/errors.ts";
 import { completeStorage } from "../../../../src/storage/contract/backend.ts";
 import type { BackendDeliveryLog } from "../../../../src/storage/contract/delivery_log.ts";
+import { byId } from "../../../../src/storage/sql/claimed.ts";
 import { fingerprintOf } from "../../../../src/operations/shared/fingerprint.ts";
 import { LISTED_STATUSES, type ListedStatus, matchingIds } from "../../../../src/operations/inspect/list_deliveries.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
@@ -92,30 +93,23 @@ export const listDeliveriesCases: Cases = {
     }
   },
 
-  "groups errors a batch at a time, with the same result for any size of batch": async (given) => {
-    const receivers = await someDead(given, 40, (n) => n % 10 !== 0);
-    const sizes: number[] = [];
-    const storage = withSearches(given, (log) => ({
-      async *errorCounts(receiverKey) {
-        for await (const batch of log.errorCounts(receiverKey, 7)) {
-          sizes.push(batch.flatMap(({ errors }) => errors).length);
-          yield batch;
-        }
-      },
-    }));
-    // Which rows stand for a group is open when they died at the same time.
-    const totalsOf = async (outbox: Outbox) =>
-      (await deliveryErrors(coreOf(outbox, "group"))).groups.map(({ error: _, examples, targets, ...totals }) => (
-        { ...totals, examples: examples.length, targets: targets.map(({ target, count }) => [target, count]) }
-      ));
-    const totals = await totalsOf(given.outbox(receivers, { storage }));
-    assert.deepEqual(sizes, [...Array(15).fill(7), 3]);
-    assert.deepEqual(totals.map(({ owner, count, examples }) => [owner, count, examples]), [["hooks", 72, 20], [
-      "stock",
-      36,
-      20,
-    ]]);
-    assert.deepEqual(totals, await totalsOf(given.outbox(receivers)));
+  "groups only the newest failures of each kind, and says when it reached that limit": async (given) => {
+    const core = coreOf(given.outbox(await someDead(given, 10, () => true)), "group");
+    const rows = await given.rows();
+    const stock = rows.filter(({ receiverKey }) => receiverKey === "stock").map(({ id }) => id);
+    await given.database.query(`update ${given.database.table("deliveries")}
+      set status = 'failed', completed_at = null where id in (${stock.slice(0, 3)})`);
+    const group = async (receiverKey: string | undefined, maxRows: number) => {
+      const { groups, isPartial } = await deliveryErrors(core, receiverKey, maxRows);
+      const idsOf = (wanted: string) =>
+        groups.filter(({ status }) => status === wanted).flatMap(({ examples }) => examples).sort(byId);
+      return { failed: idsOf("failed"), dead: idsOf("dead"), isPartial };
+    };
+    const [failed, dead] = [stock.slice(0, 3), stock.slice(3)];
+    assert.deepEqual(await group("stock", 8), { failed, dead, isPartial: false });
+    assert.deepEqual(await group("stock", 2), { failed: failed.slice(-2), dead: dead.slice(-2), isPartial: true });
+    const newest = rows.slice(-5).map(({ id }) => id);
+    assert.deepEqual(await group(undefined, 5), { failed, dead: newest, isPartial: true });
   },
 
   "a replay with a limit reads only the oldest batch in full": async (given) => {
