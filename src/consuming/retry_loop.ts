@@ -45,8 +45,10 @@ export class RetryLoop implements Disposable {
   /** Retries that are running or waiting for a slot. */
   readonly #held = new Set<Promise<void>>();
   readonly #waiting = new Map<ClaimedMessage, "for its key" | "for a slot">();
-  /** Aborts when a retry starts or ends, which may allow another claim, and on shutdown. */
+  /** Aborts when another claim may find a message, and on shutdown. */
   #wake = new AbortController();
+  /** The topics that the latest claim skipped. */
+  #skippedTopics: readonly string[] = [];
   /** After a crash suspect, other messages go first for as long as it held the consumer. A monotonic time. */
   #nextSuspectAt = -Infinity;
 
@@ -83,7 +85,7 @@ export class RetryLoop implements Disposable {
         continue;
       }
       try {
-        const busyTopics = this.#busyTopics();
+        const busyTopics = this.#skippedTopics = this.#busyTopics();
         const claimed = await claimParked(this.#consumer, this.worker, limit, busyTopics);
         if (waitMs > 0) log.info("consumer {consumer} can claim messages again", { consumer: name });
         waitMs = 0;
@@ -91,7 +93,8 @@ export class RetryLoop implements Disposable {
         await this.#dispatch(claimed, signal);
         // Not awaited: maintenance statements may run for a long time, and must not delay retries.
         void upkeep.runDue();
-        if (claimed.length > 0) continue;
+        // A claim that is not full has taken every message that was due.
+        if (claimed.length === limit || this.#wake.signal.aborted) continue;
         // The next due message may belong to a skipped topic, so its due time is used only if none was skipped.
         await clock.sleep(busyTopics.length > 0 ? settings.pollMs : await this.#pollDelayMs(), this.#wake.signal);
       } catch (error) {
@@ -170,16 +173,18 @@ export class RetryLoop implements Disposable {
     await this.#retry(suspect, "exclusive", signal);
     const now = clock.monotonic();
     this.#nextSuspectAt = now + (now - heldSince);
+    this.#wake.abort();
   }
 
   async #retry(message: ClaimedMessage, access: "shared" | "exclusive", signal: AbortSignal): Promise<void> {
     const work = async (): Promise<void> => {
       await this.worker.claims.outage.over;
       this.#waiting.delete(message);
-      this.#wake.abort();
+      if (this.#skippedTopics.includes(message.topic)) this.#wake.abort();
       if (signal.aborted) await this.#release(message);
       else {
-        const outcome = await retry(this.#consumer, message, this.worker);
+        // The end of this retry wakes the loop, so a second wake-up would only add an empty claim.
+        const outcome = await retry(this.#consumer, message, { ...this.worker, onDue() {} });
         this.#options.onOutcome?.(outcome);
       }
     };

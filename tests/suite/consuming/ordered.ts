@@ -14,7 +14,7 @@ import {
 import { outboxStatus } from "../../../src/operations/monitor/status.ts";
 import { StoppedClock } from "../../support/manual_time.ts";
 import { turn, waitFor } from "../../support/wait_for.ts";
-import { again, billing, type Cases, comeDue, type Given, lapse, states, upTo } from "./given.ts";
+import { again, billing, type Cases, comeDue, type Given, lapse, states, upTo, withInbox } from "./given.ts";
 import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
 import { done, quick, start } from "./worker.ts";
@@ -156,6 +156,21 @@ export const orderedCases: Cases = {
     await using _running = await start(open(), new Source());
     await waitFor(() => seen.length === 4, { what: "the waiting message" });
     assert.deepEqual(seen, [2, 3, 4, 5]);
+  },
+
+  "a worker drains a key's backlog without polling, and without an empty claim for each message": async (given) => {
+    const ids = upTo(20);
+    const { errors, receive } = ledger(given);
+    errors.set(ids[0]!, new Error("no luck"));
+    await receive(...ids);
+    await comeDue(given);
+    let claims = 0;
+    const storage = withInbox(given, { claim: (...args) => (claims++, given.storage.inbox.claim(...args)) });
+    const { one, seen } = ledger(given, { storage, settings: { poll: { minutes: 1 } } });
+    await using _running = await start(one, new Source());
+    await waitFor(() => seen.length === ids.length, { what: "the backlog" });
+    assert.deepEqual(seen, ids);
+    assert.ok(claims < 2 * ids.length, `${claims} claims`);
   },
 
   "erasing the blocking message lets its key go on": async (given) => {
