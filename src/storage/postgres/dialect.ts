@@ -16,7 +16,7 @@ import { raw, type Sql, sql, when } from "../sql/template.ts";
 import { receiversWith } from "./statements/fragments/deliveries.ts";
 import { isLockedByTransaction } from "./statements/fragments/leases.ts";
 import { candidateIdOf } from "./statements/fragments/order_keys.ts";
-import { LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
+import { AVOID_SORT, LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
 import { STANDBY_SERVER } from "./statements/fragments/session.ts";
 
 /** Takes the quoted name of a schema. */
@@ -198,14 +198,13 @@ export function postgresDialect(owed: string): Dialect {
       sql`${deliveries} delivery
         where delivery.receiver_key = ${receiverKey} and delivery.order_key = ${key} and delivery.completed_at is null`,
     // With a plain bound on the id, the planner could scan the primary key up to it. With stale statistics, it would
-    // read all of the target's deliveries for each key, unless that plan needs a sort. It takes `one_row` for 100 rows,
-    // which makes that sort look costly enough.
+    // read all of the target's deliveries for each key, unless that plan needs a sort.
     owedOfKeys: ({ receiverKey, digest, keys, lastId }) =>
       sql`json_array_elements_text(${JSON.stringify(keys)}::json) listed(key)
         cross join lateral (
           select of_key.*, of_key.xmax
           from ${deliveries} of_key
-          cross join json_array_elements('[0]') one_row
+          ${raw(AVOID_SORT)}
           where of_key.receiver_key collate "C" = ${receiverKey}
             and of_key.completed_at is null
             and of_key.target_digest is not null
@@ -229,6 +228,7 @@ export function postgresDialect(owed: string): Dialect {
     // With `key = ...`, the index `inbox_owed` would have this order too, and its scan would read other keys' backlogs.
     messagesOfKey: (consumer, key) =>
       sql`${table("inbox")} message
+        ${raw(AVOID_SORT)}
         where message.consumer = ${consumer} and message.key between ${key} and ${key}
           and message.blocks_key and message.completed_at is null
         order by message.key, message.available_at, message.id`,

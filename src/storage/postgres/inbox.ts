@@ -85,8 +85,11 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
   }
 
   async open(tx: StorageTransaction, fence: Fence, timeoutMs: number): Promise<boolean> {
-    const [opened] = await query(this.#runner.beforeHandler(tx), this.#statements.openMessage, { ...fence, timeoutMs });
+    const { inboxPlans } = this.#runner;
+    const run = this.#runner.beforeHandler(tx);
+    const [opened] = await query(run, inboxPlans.statements.openMessage, { ...fence, timeoutMs });
     if (!opened?.isHeld) return false;
+    inboxPlans.observe(opened);
     recordSession(tx, opened);
     this.#roles.set(tx, opened.initialRole);
     return true;

@@ -38,6 +38,8 @@ export interface WorkPoolRoute extends SingleStatementRoute {
   readonly pool: "work";
   /** By default, 40 or 400 seconds. */
   readonly timeout: "short" | "long";
+  /** Whether it is prepared on the pool, if the client prepares statements. Its plan must be safe to cache. */
+  readonly mayPrepare?: true;
 }
 
 /**
@@ -100,6 +102,10 @@ const QUERY_ROUTES: readonly { readonly route: Route; readonly queries: readonly
     queries: ["outrankMessage", "settleMessage"],
   },
   {
+    route: { pool: "work", timeout: "long", inTransaction: "with a message" },
+    queries: ["parkMessage", "rescheduleMessage"],
+  },
+  {
     route: { pool: "work", timeout: "long", inTransaction: "before a message's handler" },
     queries: ["holdMessage", "rankMessage"],
   },
@@ -134,6 +140,7 @@ const READ_ROUTES: Readonly<Record<ReadRoute, Route>> = {
     inTransaction: "unprepared, not through an ORM",
   },
   byIndexes: { pool: "work", plannerSettings: "byIndexes" },
+  inbox: { pool: "work", timeout: "long", mayPrepare: true, inTransaction: "with a message" },
   work: DEFAULT_ROUTE,
 };
 

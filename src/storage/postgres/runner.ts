@@ -25,14 +25,19 @@ import {
   type WorkPoolRoute,
 } from "./routes.ts";
 import { withSettings } from "./run_transaction.ts";
+import { inboxStatements } from "./statements/inbox.ts";
+import { messageStatements } from "./statements/messages.ts";
 import { type PostgresStatement, query } from "./statements/statement.ts";
 import { type Statements, statementsOf } from "./statements/statements.ts";
+import { TablePlans } from "./table_plans.ts";
 import { asPostgres } from "./transaction.ts";
 
 /** Runs statements on the right pool and translates their errors. It also binds the shared queries. */
 export class PostgresRunner implements Runner {
   readonly connections: Connections<unknown>;
   readonly statements: Statements;
+  /** `statements`, with cached plans for lookups in the inbox once that is large. */
+  readonly inboxPlans: TablePlans<Statements>;
   readonly dialect: Dialect;
   readonly #missingMigrations: () => Promise<Error | undefined>;
 
@@ -44,7 +49,12 @@ export class PostgresRunner implements Runner {
   ) {
     this.connections = connections;
     this.statements = statementsOf(schema);
-    this.dialect = postgresDialect(quoted(schema));
+    const owed = quoted(schema);
+    this.inboxPlans = new TablePlans(this.statements, (file) => ({
+      ...inboxStatements(owed, file),
+      ...messageStatements(owed, file),
+    }));
+    this.dialect = postgresDialect(owed);
     this.#missingMigrations = missingMigrations;
   }
 
@@ -130,7 +140,7 @@ export class PostgresRunner implements Runner {
     within: StorageTransaction | undefined,
   ): Promise<Result[]> {
     // `PostgresQueries` has checked the statements' types against the query's.
-    const steps = this.statements[name] as unknown as Steps<Arguments, PostgresStatement<Arguments, Result>>;
+    const steps = this.inboxPlans.statements[name] as unknown as Steps<Arguments, PostgresStatement<Arguments, Result>>;
     return await this.#via(routeOf(name), what, within, async (run) => {
       const results: Result[][] = [];
       for (const statement of statementsToRun(steps, args)) results.push(await query(run, statement, args));
@@ -161,7 +171,8 @@ export class PostgresRunner implements Runner {
       return (statement, parameters) => connections.onRelayPool(what, statement, parameters, route.commit);
     }
     const timeoutMs = route.timeout === "short" ? connections.deadlineMs : connections.longTimeoutMs;
-    return (statement, parameters) => connections.onWorkPool(what, statement, parameters, timeoutMs);
+    const prepare = route.mayPrepare ? connections.prepare : false;
+    return (statement, parameters) => connections.onWorkPool(what, statement, parameters, timeoutMs, prepare);
   }
 
   #inTransaction(how: InTransaction, what: string, within: StorageTransaction): Run {

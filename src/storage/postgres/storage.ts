@@ -31,8 +31,9 @@ import { databaseError } from "../connection/errors.ts";
 import type { ClaimOrderedRequest, Heads, OrderedReceiver } from "../contract/ordered.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { acknowledge } from "./acknowledgement/open.ts";
-import { AcknowledgementPlans } from "./acknowledgement/plans.ts";
 import type { AcknowledgementHost } from "./acknowledgement/strategy.ts";
+import { acknowledgeStatements } from "./statements/acknowledge.ts";
+import { TablePlans } from "./table_plans.ts";
 import { append } from "./append.ts";
 import { type Claim, claimOf, claimOnlyOf, claimTargetsOf, takeOf } from "./claim.ts";
 import type { Run } from "./drivers/client.ts";
@@ -41,7 +42,7 @@ import { type Connections, sessionOf } from "./connection/connections.ts";
 import type { CommitMode } from "./connection/relay_pools.ts";
 import { watchEnd } from "./connection/transaction_watch.ts";
 import { codeOf, failureOf, isMissingSchema } from "./drivers/errors.ts";
-import { channelOf } from "./identifiers.ts";
+import { channelOf, quoted } from "./identifiers.ts";
 import { PostgresInbox } from "./inbox.ts";
 import { claimFollowers } from "./intake_followers.ts";
 import { listen } from "./connection/listen.ts";
@@ -104,7 +105,8 @@ export class PostgresStorage<Tx> extends SqlStorage<Tx> implements Storage<Tx> {
     this.failover = connections.failover;
     this.standby = standbyOf(connections.standby, (what, confirmation) => confirm(connections, what, confirmation));
     this.inbox = new PostgresInbox(runner);
-    this.#backend = { connections, plans: new AcknowledgementPlans(schema, this.#statements) };
+    const plans = new TablePlans(this.#statements, (file) => acknowledgeStatements(quoted(schema), file));
+    this.#backend = { connections, plans };
     // `yielding` holds no lock here, so there is nothing to re-enter.
     if (connections.isSingle) this.reentering = (work) => work();
     this.capabilities = {

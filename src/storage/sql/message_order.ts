@@ -15,7 +15,7 @@ export function messageOrderOn(runner: Runner): StorageMessageOrder {
 
   return {
     first: ({ consumer, key }, within) =>
-      new Reader(runner, "find the next message of a key", "work", within).rows({
+      new Reader(runner, "find the next message of a key", "inbox", within).rows({
         sql: (columns) => sql`select ${columns} from ${db.messagesOfKey(consumer, key)} limit 2`,
         columns: {
           id: text("message.id"),

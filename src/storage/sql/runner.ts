@@ -23,6 +23,8 @@ export type ReadRoute =
   | "status"
   /** A relay, for a read that may be slow. */
   | "background"
+  /** A consumer, for a lookup that it repeats for each message. Its plan must be safe to cache. */
+  | "inbox"
   /** An operator, for a read that must keep to its indexes even with stale statistics. */
   | "byIndexes"
   /** An operator, for any other. */

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
+import type { Sql } from "postgres";
+import { consumer, event, handle, receiveMessage } from "../../../mod.ts";
 import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
-import { isolatedSchema } from "../storage/given.ts";
+import { GivenSchema, isolatedSchema } from "../storage/given.ts";
 
 const CLAIM = { worker: "w", limit: 10, leaseMs: 60_000, outside: false };
 
@@ -91,13 +93,16 @@ for (const { version, url } of postgresUrls()) {
     await sql.unsafe(`
       alter table ${schema}.inbox set (autovacuum_enabled = false);
       insert into ${schema}.inbox (consumer, message_id, key, blocks_key, received_at, available_at, max_attempts, status)
-      select 'billing', n::text, 'blocked', true, now(), now(), 5, 'parked' from generate_series(1, 10000) n`);
+      select 'billing', n::text, repeat('blocked', 30), true, now(), now(), 5, 'parked' from generate_series(1, 10000) n`);
     const message = { consumer: "billing", messageId: "new", topic: "order.placed", version: 1, key: "free" };
     const calls: StorageCall[] = [
       (storage) => storage.transaction((tx) => storage.inbox.begin(tx, message, HANG_LIMIT_MS)),
       (storage) => completeStorage(storage).messageOrder.first(message),
     ];
-    for (const statistics of ["select 'none'", `analyze ${schema}.inbox`]) {
+    // The long key makes `inbox_keys` deeper than `inbox_owed`, and so costlier where both are thought to be empty.
+    const drained = `update ${schema}.inbox set completed_at = now(); analyze ${schema}.inbox`;
+    const rewritten = `truncate ${schema}.inbox; analyze ${schema}.inbox`;
+    for (const statistics of ["select 'none'", `analyze ${schema}.inbox`, drained, rewritten]) {
       await sql.unsafe(statistics);
       for (const call of calls) {
         const { text, values } = await dryRun(place.url, schema, call);
@@ -114,6 +119,48 @@ for (const { version, url } of postgresUrls()) {
         }
       }
     }
+  });
+
+  it(`an ordered message's plans are cached only while the inbox is large, Postgres ${version}`, async () => {
+    await using given = await GivenSchema.isolated(url, "postgres.js 3", 1);
+    const inbox = given.table("inbox");
+    const session = given.client as Sql;
+    const handlers = { "order.placed": handle(event<object>("order.placed"), () => {}) };
+    const billing = consumer("billing", { storage: given.storage, ordered: true, handlers });
+    const body = new TextEncoder().encode(JSON.stringify({ payload: {} }));
+
+    /** Receives ten messages, and counts the work that the server does for them. */
+    async function receiveTen(): Promise<{ plans: number; scannedRows: number }> {
+      const count = async () => {
+        await session.unsafe("select pg_stat_force_next_flush()");
+        const [row] = await session.unsafe(`
+          select pg_stat_get_tuples_returned('${inbox}'::regclass)::int as scanned_rows, sum(custom_plans)::int as plans
+          from pg_prepared_statements
+          where statement like '%.inbox %'`);
+        return row!;
+      };
+      const before = await count();
+      for (let n = 0; n < 10; n++) {
+        const message = { topic: "order.placed", id: crypto.randomUUID(), key: "order-1", headers: {}, body };
+        assert.equal(await receiveMessage(billing, message), "processed");
+      }
+      const after = await count();
+      return { plans: after.plans - before.plans, scannedRows: after.scanned_rows - before.scanned_rows };
+    }
+
+    await given.query(`alter table ${inbox} set (autovacuum_enabled = false)`);
+    await receiveTen();
+    assert.deepEqual(await receiveTen(), { plans: 0, scannedRows: 0 }, "a new inbox");
+
+    await given.query(`vacuum full analyze ${inbox}`);
+    await receiveTen();
+    assert.ok((await receiveTen()).plans >= 20, "a small inbox");
+
+    await given.query(`
+      insert into ${inbox} (consumer, message_id, received_at, available_at, completed_at, max_attempts, status)
+      select 'billing', n::text, now(), now(), now(), 5, 'processed' from generate_series(1, 10000) n`);
+    assert.equal((await receiveTen()).scannedRows, 0, "an inbox that has just grown");
+    assert.deepEqual(await receiveTen(), { plans: 0, scannedRows: 0 }, "a large inbox");
   });
 
   it(`the index of keys is built on a large inbox without blocking its writes, Postgres ${version}`, async () => {

@@ -38,7 +38,7 @@ export function knownStatements(kind: Kind): KnownStatements {
   const texts = new Map(allTextsOf(all));
   // If several names share one text, the last name wins.
   const byText = new Map([...texts].map(([name, text]) => [text, name]));
-  const cached = kind === "Postgres" ? acknowledgeOnPostgres('"owed"', 1) : {};
+  const cached = kind === "Postgres" ? { ...acknowledgeOnPostgres('"owed"', 1), ...inboxOnPostgres('"owed"', 1) } : {};
   const variants = allTextsOf(cached);
   const ofMethods = methods.flatMap(allTextsOf);
   return {

@@ -2,6 +2,7 @@ import { type Mutant, mutantsOf } from "./mutant.ts";
 
 const SQLITE = "tests/core/consuming/virtual_time.test.ts";
 const POSTGRES = "tests/postgres/consuming/postgresjs.test.ts";
+const PLANS = "tests/postgres/consuming/plans.test.ts";
 const MYSQL = "tests/mysql/consuming.test.ts";
 
 const HOLDS_BACK = "holds back its key, and only its key";
@@ -29,6 +30,10 @@ export const consumerMutants: readonly Mutant[] = [
   ...statementMutants("SQLite", SQLITE),
   ...mutantsOf("src/storage/postgres/statements/inbox.ts", POSTGRES, [
     ["Postgres: an arrival respects a blocked key", "and earlier.blocks_key and", "and false and", HOLDS_BACK],
+  ]),
+  ...mutantsOf("src/storage/postgres/statements/inbox.ts", PLANS, [
+    ["Postgres: an arrival keeps to the index of keys", "      ${AVOID_SORT}\n", "", "backlog is not read"],
+    ["Postgres: a small inbox has no cached plans", "PAGES = 32", "PAGES = 0", "cached only while"],
   ]),
   ...mutantsOf("src/storage/postgres/statements/messages.ts", POSTGRES, [
     [

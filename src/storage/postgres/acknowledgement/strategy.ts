@@ -10,12 +10,13 @@ import { settle } from "../settle.ts";
 import type { ServerSession } from "../statements/acknowledge.ts";
 import type { PostgresTransaction } from "../transaction.ts";
 import type { HandlerWork } from "./handler_work.ts";
-import type { AcknowledgementPlans } from "./plans.ts";
+import type { Statements } from "../statements/statements.ts";
+import type { TablePlans } from "../table_plans.ts";
 
 /** The parts of the storage that an acknowledgement uses. */
 export interface AcknowledgementHost<Tx> {
   readonly connections: Connections<Tx>;
-  readonly plans: AcknowledgementPlans;
+  readonly plans: TablePlans<Statements>;
 }
 
 /** A transaction that was opened for this acknowledgement. We may change its settings, and end its session. */

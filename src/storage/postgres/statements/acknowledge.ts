@@ -11,9 +11,9 @@
  * claimed the row, the work never starts. Once the row is locked, claims skip it even after its lease has expired.
  */
 import type { Fence } from "../../contract/settlement.ts";
-import { type Column, type ColumnsOf, flag, integer, json, nullable, text } from "../../sql/columns.ts";
-import type { NoColumns, ParameterSql } from "../../sql/statement.ts";
-import { literal } from "../identifiers.ts";
+import { type ColumnsOf, flag, integer, json, text } from "../../sql/columns.ts";
+import type { ParameterSql } from "../../sql/statement.ts";
+import { cachedIfLarge, type LargeFile, largeFileColumn } from "../table_plans.ts";
 import { encodeInstant } from "../timestamps.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";
 import { FENCE_PARAMETERS, fenceIn, isHeldByClaim } from "./fragments/leases.ts";
@@ -21,17 +21,17 @@ import { LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
 import { HAS_SYNCHRONOUS_STANDBY, setTimeouts, TIMEOUT_MS, type Timeouts } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { anyFenceIn, claimsIn, EXCEPTION_COLUMNS, FENCES_BY_CLAIM, recordOutcomes, SETTLEMENTS } from "./settle.ts";
-import { type PostgresDefinition, type PostgresStatement, statement } from "./statement.ts";
+import { statement } from "./statement.ts";
 
 /** From this size, the planner prefers an index for the ten rows that it expects of a list of ids. */
-const LARGE_TABLE_BYTES = 80 * 8192;
+const LARGE_TABLE_PAGES = 80;
 
 /** The result of an acknowledgement's first statement. */
 export interface LockResult {
   /** Whether it locked every row under its claim. If not, the handler's work must not start. */
   readonly areAllLocked: boolean;
-  /** The file node of `deliveries` if that table is large, for `AcknowledgementPlans`. */
-  readonly largeTableFile: number | null;
+  /** The file node of `deliveries` if that table is large, for `TablePlans`. */
+  readonly largeTableFile: LargeFile;
 }
 
 /** The server's session of a transaction that we opened. */
@@ -53,21 +53,9 @@ const SESSION_PARAMETERS = {
  * Builds the statements of acknowledgements.
  *
  * @param owed the schema's quoted name
- * @param largeTableFile the file node of `deliveries`, if that table is known to be large; see `AcknowledgementPlans`
+ * @param largeTableFile the file node of `deliveries`, if that table is known to be large; see `TablePlans`
  */
-export function acknowledgeStatements(owed: string, largeTableFile: number | null = null) {
-  /**
-   * A plan that was made for a small table scans all of it, so plans are cached only once the table is large. It can
-   * shrink only by being rewritten into a new file. Naming the file in the text keeps the old plan from being used
-   * then.
-   */
-  function cachedIfLarge<Arguments, Row = NoColumns>(
-    definition: PostgresDefinition<Arguments, Row>,
-  ): PostgresStatement<Arguments, Row> {
-    if (largeTableFile === null) return statement({ ...definition, plan: "each execution" });
-    return statement({ ...definition, sql: (...args) => `${definition.sql(...args)} /* file ${largeTableFile} */` });
-  }
-
+export function acknowledgeStatements(owed: string, largeTableFile: LargeFile = null) {
   /**
    * The count gives the statement one row even if a claim is lost, so that `sessionColumns` sets its timeouts then too.
    * The transaction may still hold locks: on the rest of a batch, or on a row that changed while the statement waited.
@@ -75,7 +63,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
   function lockColumns(expectedRows: string): ColumnsOf<LockResult> {
     return {
       areAllLocked: flag(`count(*) = ${expectedRows}`),
-      largeTableFile: largeTableFileColumn(owed, largeTableFile),
+      largeTableFile: largeFileColumn(`${owed}.deliveries`, LARGE_TABLE_PAGES, largeTableFile),
     };
   }
 
@@ -90,7 +78,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
      * Records one success before the handler's work. The delete waits for the row's lock, and then holds it. If the row
      * does not qualify, nothing is written, and the caller tries `openAcknowledgement`.
      */
-    succeedAhead: cachedIfLarge({
+    succeedAhead: cachedIfLarge(largeTableFile, {
       name: "succeed_ahead",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: (fence, columns) => `
@@ -105,7 +93,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `succeedAhead`, without the copy to `history`. */
-    forgetAhead: cachedIfLarge({
+    forgetAhead: cachedIfLarge(largeTableFile, {
       name: "forget_ahead",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: (fence, columns) => `
@@ -137,7 +125,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Locks one claimed row in a transaction that we opened, and sets that transaction's timeouts. */
-    openAcknowledgement: cachedIfLarge({
+    openAcknowledgement: cachedIfLarge(largeTableFile, {
       name: "open_acknowledgement",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: (fence, columns) => `with locked as (${lockOne(owed, fence)}), ${tableLocks} select ${columns} from locked`,
@@ -145,7 +133,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `openAcknowledgement`, for the rows of a batch. */
-    openBatch: cachedIfLarge({
+    openBatch: cachedIfLarge(largeTableFile, {
       name: "open_batch",
       parameters: { ...BATCH_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: ({ fences }, columns) =>
@@ -154,7 +142,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Locks one claimed row in the application's transaction, whose timeouts must not change. */
-    lockFence: cachedIfLarge({
+    lockFence: cachedIfLarge(largeTableFile, {
       name: "lock_fence",
       parameters: FENCE_PARAMETERS,
       sql: (fence, columns) => `select ${columns} from (${lockOne(owed, fence)}) locked`,
@@ -162,7 +150,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `lockFence`, for the rows of a batch. */
-    lockBatch: cachedIfLarge({
+    lockBatch: cachedIfLarge(largeTableFile, {
       name: "lock_batch",
       parameters: BATCH_PARAMETERS,
       sql: ({ fences }, columns) => `select ${columns} from (${lockAll(owed, fences)}) locked`,
@@ -170,7 +158,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Records the success of a row that this transaction has locked, or else aborts the transaction. */
-    succeedWithin: cachedIfLarge({
+    succeedWithin: cachedIfLarge(largeTableFile, {
       name: "succeed_within",
       parameters: FENCE_PARAMETERS,
       sql: (fence) => `
@@ -184,7 +172,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `succeedWithin`, without the copy to `history`. */
-    forgetWithin: cachedIfLarge({
+    forgetWithin: cachedIfLarge(largeTableFile, {
       name: "forget_within",
       parameters: FENCE_PARAMETERS,
       sql: (fence) => `
@@ -197,7 +185,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `succeedWithin`, for a batch in which every delivery succeeded. */
-    succeedBatch: cachedIfLarge({
+    succeedBatch: cachedIfLarge(largeTableFile, {
       name: "succeed_batch",
       parameters: BATCH_PARAMETERS,
       sql: ({ fences, count }) => `
@@ -211,7 +199,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Like `succeedBatch`, without the copy to `history`. */
-    forgetBatch: cachedIfLarge({
+    forgetBatch: cachedIfLarge(largeTableFile, {
       name: "forget_batch",
       parameters: BATCH_PARAMETERS,
       sql: ({ fences, count }) => `
@@ -227,7 +215,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
      * Records the mixed outcomes of a batch that this transaction has locked. Aborts it if any is missed. Returns the
      * ids of those that it recorded as cancelled, on request.
      */
-    settleBatch: cachedIfLarge({
+    settleBatch: cachedIfLarge(largeTableFile, {
       name: "settle_batch",
       parameters: { settlements: SETTLEMENTS, now: parameter.clock },
       sql: ({ settlements, now }, columns) =>
@@ -242,7 +230,7 @@ export function acknowledgeStatements(owed: string, largeTableFile: number | nul
     }),
 
     /** Records outcomes in an open transaction, and returns the exceptions. Waits for the rows' locks. */
-    settleWithin: cachedIfLarge({
+    settleWithin: cachedIfLarge(largeTableFile, {
       name: "settle_within",
       parameters: { settlements: SETTLEMENTS, now: parameter.clock },
       sql: ({ settlements, now }, columns) =>
@@ -374,12 +362,4 @@ function sessionColumns(timeoutMs: string): ColumnsOf<ServerSession> {
     initialRole: text("current_setting('role')"),
     ...setTimeouts(timeoutMs),
   };
-}
-
-function largeTableFileColumn(owed: string, knownFile: number | null): Column<number | null> {
-  const table = literal(`${owed}.deliveries`);
-  const file = `pg_relation_filenode(${table})`;
-  // Measuring the file takes system calls; recognising it does not.
-  const isLarge = knownFile === null ? `pg_relation_size(${table}) >= ${LARGE_TABLE_BYTES}` : `${file} = ${knownFile}`;
-  return nullable(integer(`case when ${isLarge} then ${file} end`));
 }

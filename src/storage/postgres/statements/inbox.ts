@@ -17,8 +17,10 @@ import { flag, instant, mapped, nullable, text } from "../../sql/columns.ts";
 import { claimedMessageColumns } from "../../sql/message_columns.ts";
 import type { List } from "../../sql/backend_queries/query.ts";
 import { optional } from "../../sql/statement.ts";
+import { cachedIfLarge, type LargeFile, largeFileColumn } from "../table_plans.ts";
 import { appendFailure, firstFailure } from "./failures.ts";
 import { FENCE_PARAMETERS, fenceIn, fenceJson, hasNoLiveLease, isHeldByClaim, newFence } from "./fragments/leases.ts";
+import { AVOID_SORT } from "./fragments/planner.ts";
 import { idleLimit, setTimeouts, TIMEOUT_MS } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
@@ -29,6 +31,9 @@ import { takeoverStatement } from "./takeover.ts";
  * waits, and goes ahead only if the other transaction rolls back. So two copies of a message are never both processed.
  */
 const UNLESS_DUPLICATE = "on conflict on constraint inbox_message do nothing";
+
+/** From this size, the planner prefers an index for one row. A new inbox is larger; see migration 14. */
+const LARGE_TABLE_PAGES = 32;
 
 const BODY: parameter.Type<Uint8Array> = {
   sql: (placeholder) => `decode(${placeholder}::text, 'hex')`,
@@ -48,8 +53,8 @@ const FAILURE_PARAMETERS = { error: optional(parameter.text), failure: optional(
 const RETRY_PARAMETERS = { retryInMs: optional(parameter.duration), retryAt: optional(parameter.timestamp) };
 
 /** Builds the statements of consumers. `owed` is the schema's quoted name. */
-export function inboxStatements(owed: string) {
-  return { ...arrivalStatements(owed), ...retryStatements(owed) };
+export function inboxStatements(owed: string, file: LargeFile = null) {
+  return { ...arrivalStatements(owed), ...retryStatements(owed, file) };
 }
 
 /** The statements for a message that has just arrived. */
@@ -63,6 +68,7 @@ function arrivalStatements(owed: string) {
     return `(
       select true
       from ${owed}.inbox earlier
+      ${AVOID_SORT}
       where earlier.consumer = ${consumer} and earlier.key between ${key} and ${key}
         and earlier.blocks_key and earlier.completed_at is null
       order by earlier.key -- Only the index inbox_keys has this order, and BETWEEN keeps the planner from dropping it.
@@ -235,7 +241,7 @@ function arrivalStatements(owed: string) {
 }
 
 /** The statements for messages that are already in the inbox. */
-function retryStatements(owed: string) {
+function retryStatements(owed: string, file: LargeFile) {
   const hasLapsed = "message.leased_until is not null";
   return {
     /**
@@ -304,9 +310,8 @@ function retryStatements(owed: string) {
      * The count gives the statement a row even if the claim is lost, so the timeouts are set then too. They are needed,
      * because a row that changed while the statement waited for it stays locked.
      */
-    openMessage: statement({
+    openMessage: cachedIfLarge(file, {
       name: "open_message",
-      plan: "each execution",
       parameters: { ...FENCE_PARAMETERS, timeoutMs: TIMEOUT_MS },
       sql: (fence, columns) => `
         select ${columns}
@@ -318,6 +323,7 @@ function retryStatements(owed: string) {
         ) held`,
       columns: ({ timeoutMs }) => ({
         isHeld: flag("count(*) = 1"),
+        largeTableFile: largeFileColumn(`${owed}.inbox`, LARGE_TABLE_PAGES, file),
         initialRole: text("current_setting('role')"),
         pid: text("pg_backend_pid()"),
         ...setTimeouts(timeoutMs),
@@ -329,9 +335,8 @@ function retryStatements(owed: string) {
      * content. That of a dead message moves to `dead_messages` from `held`, which has the row as it was before the
      * update.
      */
-    settleMessage: statement({
+    settleMessage: cachedIfLarge(file, {
       name: "settle_message",
-      plan: "each execution",
       parameters: {
         ...FENCE_PARAMETERS,
         status: parameter.text,

@@ -2,13 +2,14 @@
 import { RESTORED_MAX_ATTEMPTS } from "../../sql/inbox.ts";
 import type { TopicVersions } from "../../sql/backend_queries/inbox.ts";
 import { optional } from "../../sql/statement.ts";
+import { cachedIfLarge, type LargeFile } from "../table_plans.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import { isNullWithoutIndex } from "./fragments/planner.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
 /** Builds the statements for dead messages, gaps, pruning and announcements. `owed` is the schema's quoted name. */
-export function messageStatements(owed: string) {
+export function messageStatements(owed: string, file: LargeFile = null) {
   return {
     /**
      * Moves dead messages' content back to their inbox rows, and parks those. Locks the dead messages in id order, so a
@@ -55,9 +56,8 @@ export function messageStatements(owed: string) {
     }),
 
     /** Changes a message's due time, if it still has the one that the caller read. */
-    rescheduleMessage: statement({
+    rescheduleMessage: cachedIfLarge(file, {
       name: "reschedule_message",
-      plan: "each execution",
       parameters: {
         id: parameter.bigint,
         availableAt: parameter.timestamp,

@@ -18,6 +18,12 @@
 export const LOW_ROW_ESTIMATE = "limit (select 1000000)";
 
 /**
+ * A join that changes no result. The planner takes its one row for 100, which makes a sort look costly. So it reads the
+ * index that has the wanted order, even if it thinks that the table or another index is empty.
+ */
+export const AVOID_SORT = "cross join json_array_elements('[0]') one_row";
+
+/**
  * `timestamp is null`, written so that it matches no partial index. Use it for rows that are found by id or event.
  * Scanning a partial index looks cheapest on a small table, and the cached plan would persist as the table grows.
  */
