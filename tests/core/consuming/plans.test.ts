@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { completeStorage } from "../../../src/storage/contract/backend.ts";
 import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import { aMessage } from "../../suite/storage/samples.ts";
 import { libsqlPlansOf, type StorageCall } from "../../support/sent_statements.ts";
@@ -43,6 +44,26 @@ describe("an inbox on libSQL", () => {
           assert.ok(steps.some((step) => index.test(step)), what);
           assert.ok(!steps.includes("SCAN owed_inbox"), what);
         }
+      }
+    }
+  });
+
+  it("one key's backlog is not read for another key", async () => {
+    await using given = await GivenFile.migrated();
+    const client = given.client({ concurrency: 1 });
+    await client.execute(`
+      insert into owed_inbox (consumer, message_id, key, blocks_key, received_at, available_at, max_attempts, status)
+      with recursive n(n) as (select 1 union all select n + 1 from n where n < 5000)
+      select 'billing', n, 'blocked', 1, 1, 1, 5, 'parked' from n`);
+    const calls: StorageCall[] = [
+      (storage) => storage.transaction((tx) => storage.inbox.begin(tx, { ...aMessage("new"), key: "free" }, 1_000)),
+      (storage) => completeStorage(storage).messageOrder.first({ consumer: "billing", key: "free" }),
+    ];
+    for (const statistics of ["select 'none'", "analyze"]) {
+      await client.execute(statistics);
+      for (const call of calls) {
+        const steps = (await libsqlPlansOf(client, call)).flat().join("\n");
+        assert.match(steps, /INDEX owed_inbox_keys \(consumer=\? AND key=\?\)/, `${statistics}: ${steps}`);
       }
     }
   });

@@ -67,6 +67,17 @@ export const consumerMutants: readonly Mutant[] = [
     ["a replayed message takes the turn from a failing one", "isSecondOlder && !first.isClaimed", "false", REPLAYED],
     ["stalled keys are advanced", "if (await advanceKey(owner, key))", "if (!key)", "died before passing the turn"],
   ]),
+  ...mutantsOf("src/consuming/retry_loop.ts", SQLITE, [
+    ["a partial claim is not repeated", "claimed.length === limit", "claimed.length > 0", "drains a key's", POSTGRES],
+  ]),
+  ...mutantsOf("src/storage/postgres/inbox.ts", "tests/postgres/storage/multixacts.test.ts", [
+    [
+      "Postgres: a message is settled at the top level",
+      "asPostgres(within).releaseSavepoints();",
+      "",
+      "ordered message",
+    ],
+  ]),
   ...mutantsOf("src/consuming/receive.ts", SQLITE, [
     [
       "an ordered arrival locks its key",

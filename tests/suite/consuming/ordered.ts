@@ -170,7 +170,7 @@ export const orderedCases: Cases = {
     await using _running = await start(one, new Source());
     await waitFor(() => seen.length === ids.length, { what: "the backlog" });
     assert.deepEqual(seen, ids);
-    assert.ok(claims < 2 * ids.length, `${claims} claims`);
+    assert.ok(claims < 1.5 * ids.length, `${claims} claims`);
   },
 
   "erasing the blocking message lets its key go on": async (given) => {
