@@ -38,8 +38,6 @@ export interface WorkPoolRoute extends SingleStatementRoute {
   readonly pool: "work";
   /** By default, 40 or 400 seconds. */
   readonly timeout: "short" | "long";
-  /** Whether it is prepared on the pool, if the client prepares statements. Its plan must be safe to cache. */
-  readonly mayPrepare?: true;
 }
 
 /**
@@ -140,7 +138,7 @@ const READ_ROUTES: Readonly<Record<ReadRoute, Route>> = {
     inTransaction: "unprepared, not through an ORM",
   },
   byIndexes: { pool: "work", plannerSettings: "byIndexes" },
-  inbox: { pool: "work", timeout: "long", mayPrepare: true, inTransaction: "with a message" },
+  inbox: { pool: "work", timeout: "long", inTransaction: "with a message" },
   work: DEFAULT_ROUTE,
 };
 

@@ -171,8 +171,7 @@ export class PostgresRunner implements Runner {
       return (statement, parameters) => connections.onRelayPool(what, statement, parameters, route.commit);
     }
     const timeoutMs = route.timeout === "short" ? connections.deadlineMs : connections.longTimeoutMs;
-    const prepare = route.mayPrepare ? connections.prepare : false;
-    return (statement, parameters) => connections.onWorkPool(what, statement, parameters, timeoutMs, prepare);
+    return (statement, parameters) => connections.onWorkPool(what, statement, parameters, timeoutMs);
   }
 
   #inTransaction(how: InTransaction, what: string, within: StorageTransaction): Run {

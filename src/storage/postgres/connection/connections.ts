@@ -276,17 +276,16 @@ export class Connections<Tx> {
   }
 
   /**
-   * Runs any other single statement, by default unprepared because it is rare or its plan depends on the data. It may
-   * still execute after a timeout; use `runWrite` where that is unacceptable.
+   * Runs any other single statement, unprepared because it is rare or its plan depends on the data. It may still
+   * execute after a timeout; use `runWrite` where that is unacceptable.
    */
   onWorkPool(
     what: string,
     statement: Statement,
     parameters: readonly Parameter[],
     deadlineMs: number = this.deadlineMs,
-    prepare: boolean | null = false,
   ): Promise<readonly Row[]> {
-    return this.#single(what, statement, deadlineMs, (pool) => pool.run(statement, parameters, prepare, deadlineMs));
+    return this.#single(what, statement, deadlineMs, (pool) => pool.run(statement, parameters, false, deadlineMs));
   }
 
   /** Sends one statement on the work pool. */
