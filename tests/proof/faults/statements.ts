@@ -6,6 +6,7 @@ import { handOverStatements } from "../../../src/storage/postgres/statements/han
 import { turnStatements } from "../../../src/storage/postgres/statements/ordered_turns.ts";
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
 import { inboxStatements as inboxOnPostgres } from "../../../src/storage/postgres/statements/inbox.ts";
+import { messageStatements } from "../../../src/storage/postgres/statements/messages.ts";
 import { pruneStatements as pruneOnPostgres } from "../../../src/storage/postgres/statements/prune.ts";
 import { reopenStatements as reopenOnPostgres } from "../../../src/storage/postgres/statements/reopen.ts";
 import { settleStatements as settleOnPostgres } from "../../../src/storage/postgres/statements/settle.ts";
@@ -38,8 +39,8 @@ export function knownStatements(kind: Kind): KnownStatements {
   const texts = new Map(allTextsOf(all));
   // If several names share one text, the last name wins.
   const byText = new Map([...texts].map(([name, text]) => [text, name]));
-  const cached = kind === "Postgres" ? { ...acknowledgeOnPostgres('"owed"', 1), ...inboxOnPostgres('"owed"', 1) } : {};
-  const variants = allTextsOf(cached);
+  const cached = kind === "Postgres" ? [acknowledgeOnPostgres, inboxOnPostgres, messageStatements] : [];
+  const variants = cached.flatMap((statementsOn) => allTextsOf(statementsOn('"owed"', 1)));
   const ofMethods = methods.flatMap(allTextsOf);
   return {
     methods: [...new Set(ofMethods.map(([, text]) => byText.get(text)!))],
