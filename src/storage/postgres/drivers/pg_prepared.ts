@@ -5,7 +5,7 @@
  * the application's. So a connection prepares only while both of these are known:
  *
  * - It leads directly to Postgres. The process id from its login then equals `pg_backend_pid()`; poolers invent theirs.
- * - Nothing has dropped its statements. The server's command tags show that, whoever sent the command.
+ * - Its statements still exist. The server's command tags show any DISCARD ALL or DEALLOCATE on the connection.
  */
 import type { EventEmitter } from "node:events";
 import { logger } from "../../../util/log.ts";
