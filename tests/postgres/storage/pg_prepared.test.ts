@@ -5,7 +5,8 @@ import { targetDigest } from "../../../src/storage/contract/keys.ts";
 import { adaptPg } from "../../../src/storage/postgres/drivers/pg.ts";
 import { MAX_STATEMENTS, STATEMENTS_WORTH_A_CHECK } from "../../../src/storage/postgres/drivers/pg_prepared.ts";
 import { joinPg } from "../../../src/storage/postgres/drivers/pg_transactions.ts";
-import { prepared } from "../../../src/storage/postgres/statements/statement.ts";
+import { prepared, statement } from "../../../src/storage/postgres/statements/statement.ts";
+import { integer } from "../../../src/storage/sql/columns.ts";
 import { onePgConnection, PgShop, type PgShopOptions, preparedRuns } from "../../suite/storage/pg_shop.ts";
 import { range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
@@ -131,6 +132,19 @@ describe("a direct pg connection", () => {
     assert.deepEqual(await preparedRuns(pool), {});
   });
 
+  it("does not take another session's process id for its own", async () => {
+    await using all = await given();
+    const other = statement({
+      name: "other_session",
+      sql: (_, columns) => `select ${columns}`,
+      columns: { pid: integer("pg_backend_pid() + 1") },
+    });
+    await adaptPg(all.pool).transaction((tx) => tx.run(other, [], false));
+    await all.shop.trade(2);
+    const runs = await preparedRuns(all.pool);
+    assert.deepEqual(HOT.filter((name) => !(name in runs)), []);
+  });
+
   it("keeps its settings through prepared claims", async () => {
     await using all = await warm();
     const { rows } = await all.pool.query("select name from pg_settings where source = 'session'");
@@ -196,7 +210,7 @@ describe("a direct pg connection", () => {
       await import(`${path}?copy`),
     ];
     const client = all.stack.adopt(await all.pool.connect(), (client) => client.release());
-    const statement = { ...prepared("pid", "select pg_backend_pid()::text, $1::text"), columnNames: ["result_pid"] };
+    const statement = { ...prepared("pid", "select pg_backend_pid()::text, $1::text"), backendPidAt: 0 };
     for (const { preparedOn } of copies) {
       const { rows } = await client.query({ text: statement.text, values: [""], rowMode: "array" });
       preparedOn(client)!.observe(statement, rows);

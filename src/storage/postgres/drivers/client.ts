@@ -7,6 +7,8 @@ export interface Statement {
   readonly text: string;
   /** The names of the result columns, in order. Prisma 8 returns only the columns that are named here. */
   readonly columnNames?: readonly string[] | undefined;
+  /** The index of the result column that is `pg_backend_pid()`, if any. It shows whether a `pg` connection is direct. */
+  readonly backendPidAt?: number | undefined;
   /** Whether its parameters hold none of the application's data, and so may appear in SQL text, which gets logged. */
   readonly mayInline?: boolean | undefined;
 }

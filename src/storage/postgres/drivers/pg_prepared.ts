@@ -15,14 +15,11 @@ import { isPreparedElsewhere } from "./errors.ts";
 
 const log = logger(["storage", "postgres"]);
 
-/** The result column in which some of our statements return `pg_backend_pid()` anyway. */
-const PID_COLUMN = "result_pid";
-
 /** Shows whether a connection is direct, if none of its other statements has. */
 export const BACKEND_PID: Statement = {
   name: "owed_backend_pid",
   text: "select pg_backend_pid()::text",
-  columnNames: [PID_COLUMN],
+  backendPidAt: 0,
 };
 
 /** `BACKEND_PID` costs a round trip, so it waits for this many statements, which short-lived callers do not reach. */
@@ -99,9 +96,9 @@ export class PreparedStatements {
   }
 
   /** Takes the result of any of our statements, in case it shows whether the connection is direct. */
-  observe({ columnNames }: Statement, rows: readonly Row[]): void {
-    if (this.#isDirect !== undefined || !columnNames?.includes(PID_COLUMN)) return;
-    const pid = rows[0]?.[columnNames.indexOf(PID_COLUMN)];
+  observe({ backendPidAt }: Statement, rows: readonly Row[]): void {
+    if (this.#isDirect !== undefined || backendPidAt === undefined) return;
+    const pid = rows[0]?.[backendPidAt];
     if (pid !== undefined) this.#isDirect = pid === String(this.#client.processID);
   }
 

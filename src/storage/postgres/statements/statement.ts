@@ -89,6 +89,9 @@ export function statement<Arguments = NoArguments, Row = NoColumns>(
     get columnNames(): readonly string[] | undefined {
       return built().columnNames;
     },
+    get backendPidAt(): number | undefined {
+      return built().backendPidAt;
+    },
     bind: (args) => built().bind(args),
     decode: (rows) => built().decode(rows),
   };
@@ -98,9 +101,12 @@ function build<Arguments, Row>(definition: PostgresDefinition<Arguments, Row>): 
   const resolved = resolveStatement(definition, SYNTAX);
   const text = definition.plan === "each execution" ? replanned(resolved.text) : resolved.text;
   const decodeRow = rowDecoder(resolved.columns, instant);
+  const backendPidAt = Object.values<Column<unknown>>(resolved.columns)
+    .findIndex(({ expression }) => expression.constantText() === "pg_backend_pid()");
   return {
     ...prepared(definition.name, text),
     columnNames: columnNamesOf(resolved.columns),
+    backendPidAt: backendPidAt === -1 ? undefined : backendPidAt,
     bind: resolved.values,
     decode: (rows) => Array.from(rows, decodeRow),
   };
