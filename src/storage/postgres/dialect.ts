@@ -87,8 +87,13 @@ export function postgresDialect(owed: string): Dialect {
         return lookUp(sql`delivery.event_id = any(array(
           select event.id from ${events} event where event.key = ${path.key}
         ))`);
-      case "phase":
-        return sql`${deliveries} delivery where ${isInIndexOf("delivery", path.phases)}`;
+      case "phase": {
+        // The planner cannot see into the read's list of receivers, and expects it to match most rows. It would walk
+        // all ids in order, even for a receiver that has no rows.
+        const onlyReceiver = path.receiverKeys?.length === 1 ? path.receiverKeys[0] : undefined;
+        return sql`${deliveries} delivery
+          where ${isInIndexOf("delivery", path.phases)} and ${isOfReceiver("delivery", onlyReceiver)}`;
+      }
       case "scan":
         return everyDelivery(when(newest, (page) => sql`delivery.id >= ${lowestWantedId(page)}`));
     }

@@ -20,6 +20,7 @@ import {
   pathOf,
   selectNewest,
   type StatusInputs,
+  storableKeys,
 } from "./delivery_search.ts";
 import type { Dialect } from "./dialect.ts";
 import { dueSince, eventColumnOf, isOfTarget, isScheduled } from "./fragments.ts";
@@ -131,7 +132,7 @@ export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>):
       const target = db.grouped("delivery.target");
       const hasReceiver = isOfReceivers(db, match.receiverKeys);
       const { source } = db.search(
-        { by: "phase", phases: ["owed", ...ENDED], receiverKeys: match.receiverKeys },
+        { by: "phase", phases: ["owed", ...ENDED], receiverKeys: storableKeys(match.receiverKeys) },
         hasReceiver,
       );
       return new Reader(runner, WHAT).manyRows({

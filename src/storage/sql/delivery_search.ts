@@ -24,7 +24,7 @@ export function pathOf({ ids, eventId, key, statuses, receiverKeys }: DeliverySe
   if (key !== undefined) return { by: "key", key };
   if (statuses === undefined || statuses.includes("succeeded")) return { by: "scan" };
   const phases = new Set(statuses.map((status) => isOwedStatus(status) ? "owed" : status as Phase));
-  return { by: "phase", phases: [...phases], receiverKeys };
+  return { by: "phase", phases: [...phases], receiverKeys: storableKeys(receiverKeys) };
 }
 
 /** Whether a delivery in this status has yet to end. */
@@ -105,8 +105,12 @@ export function leaseCandidates(db: Dialect, { receiverKeys, target, eventId, id
   return matchingDeliveries(db, { receiverKeys, target, deliveryIds: ids, eventIds: eventId ? [eventId] : undefined });
 }
 
-/** Whether a delivery is for one of these receivers, if given. Drops keys that no row can have and Postgres rejects. */
+/** Whether a delivery is for one of these receivers, if given. */
 export function isOfReceivers(db: Dialect, keys: readonly string[] | undefined): Sql {
-  const storable = keys?.filter((key) => !key.includes("\0") && key.isWellFormed());
-  return when(storable, (list) => db.isOneOf("delivery.receiver_key", list));
+  return when(storableKeys(keys), (list) => db.isOneOf("delivery.receiver_key", list));
+}
+
+/** Drops the receiver keys that no row can have, and that Postgres rejects. */
+export function storableKeys(keys: readonly string[] | undefined): string[] | undefined {
+  return keys?.filter((key) => !key.includes("\0") && key.isWellFormed());
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
+import { MAX_GROUPED_ROWS } from "../../../src/operations/summaries/errors.ts";
 import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
@@ -64,9 +65,10 @@ for (const { version, url } of postgresUrls()) {
       dryRun(place.url, place.schema, ({ operations }) => call(operations));
 
     /** Returns the delivery rows a statement reads and the indexes it uses, without changing data. */
-    async function read({ text, values }: SentToPostgres) {
+    async function read({ text, values }: SentToPostgres, settings: readonly string[] = []) {
       let rows: postgres.Row[] = [];
       await sql.begin(async (tx) => {
+        for (const setting of settings) await tx.unsafe(setting);
         rows = await tx.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
         await tx.unsafe("rollback and chain");
       });
@@ -117,6 +119,19 @@ for (const { version, url } of postgresUrls()) {
         let count = 0;
         for (const statement of statements) count += (await read(statement)).count;
         assert.ok(count <= 2000, `it read ${count} rows for 20`);
+      });
+
+      it(`the failures of a receiver without rows are grouped without reading any, ${when}`, async () => {
+        await sql.unsafe(CLIENT);
+        const statement = await dryRun(
+          place.url,
+          place.schema,
+          ({ samples }) => samples.deliveryErrors("healthy", MAX_GROUPED_ROWS),
+        );
+        assert.deepEqual(await read(statement, statement.settings), {
+          count: 0,
+          indexes: ["deliveries_ended", "deliveries_owed"],
+        });
       });
 
       it(`an announcement reads one row for each receiver with orphans, ${when}`, async () => {

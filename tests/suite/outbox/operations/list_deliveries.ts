@@ -199,6 +199,7 @@ export const listDeliveriesCases: Cases = {
     const deliveryIds = all.filter((_, index) => index % 3 > 0).map(({ id }) => id);
     const filters: [ListDeliveriesOptions, (row: typeof all[number]) => boolean][] = [
       [{ receivers: ["mail", "unknown", "\0"] }, (row) => row.receiverKey === "mail"],
+      [{ receivers: ["\0"], statuses: ["dead"] }, () => false],
       [{ target: "o'hara" }, (row) => row.target === "o'hara"],
       [{ key: "k'1" }, (row) => row.key === "k'1"],
       [{ eventId: first! }, (row) => row.eventId === first],
