@@ -89,9 +89,8 @@ export async function messageErrors(core: Core, maxRows: number = MAX_GROUPED_RO
 }
 
 /** Counts consumers' failing and dead messages. */
-export async function countFailedMessages({ storage: { samples } }: Core): Promise<number> {
-  if (isSupported(samples.countFailedMessages)) return await samples.countFailedMessages();
-  return (await samples.messages(ALL_ROWS)).length;
+export function countFailedMessages(core: Core): Promise<number> {
+  return core.storage.samples.countFailedMessages();
 }
 
 async function messageCounts({ storage: { samples } }: Core, maxRows: number): Promise<ErrorCounts[]> {
@@ -132,7 +131,6 @@ function groupByFingerprint(counts: readonly ErrorCounts[], maxRows: number): Er
     b.count - a.count || compareStrings(a.owner, b.owner) || compareStrings(a.status, b.status) ||
     compareStrings(a.fingerprint, b.fingerprint)
   );
-  // A storage wrapper may drop the limit. A total above it is therefore complete.
   const isPartial = Map.groupBy(all, ({ status }) => status === "failed").values().some((kind) =>
     countOf(kind) === maxRows
   );
