@@ -93,7 +93,7 @@ export class RetryLoop implements Disposable {
         await this.#dispatch(claimed, signal);
         // Not awaited: maintenance statements may run for a long time, and must not delay retries.
         void upkeep.runDue();
-        // A claim that is not full has taken every message that was due.
+        // A claim that is not full has normally taken every due message. The next poll finds any that it left.
         if (claimed.length === limit || this.#wake.signal.aborted) continue;
         // The next due message may belong to a skipped topic, so its due time is used only if none was skipped.
         await clock.sleep(busyTopics.length > 0 ? settings.pollMs : await this.#pollDelayMs(), this.#wake.signal);
