@@ -1,5 +1,6 @@
 import { coreOf, type Outbox } from "../../core.ts";
 import { byId } from "../../storage/sql/claimed.ts";
+import { validIds } from "../../storage/contract/keys.ts";
 import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { SETTLED } from "../../storage/contract/states.ts";
 import { instantOf } from "../../util/instant.ts";
@@ -121,7 +122,7 @@ async function select(
       registry.receiversOf(eventName ?? "").some(({ key, policy }) => key === receiverKey && policy.mode === "durable");
   };
   const rows: Pick<ListedDelivery, "id" | "eventId" | "receiverKey" | "target">[] = [];
-  const candidates = deliveryIds ?? await matchingIds(core, filter);
+  const candidates = deliveryIds === undefined ? await matchingIds(core, filter) : validIds(deliveryIds);
   for (const ids of batchesOf(candidates.toSorted(byId))) {
     const page = await storedDeliveries(core, { ...filter, deliveryIds: ids, limit: BATCH_ROWS });
     for (const { id, eventId, receiverKey, target, completedAt } of page.deliveries.filter(counts).reverse()) {

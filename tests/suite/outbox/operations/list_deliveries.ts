@@ -129,6 +129,15 @@ export const listDeliveriesCases: Cases = {
     assert.deepEqual((await given.rows()).slice(0, 3).map(({ status }) => status), ["pending", "pending", "dead"]);
   },
 
+  "a replay with a limit takes the oldest listed ids, even if they are padded or repeated": async (given) => {
+    const receivers = await someDead(given, 400, () => true);
+    const [first, second, ...others] = (await given.rows()).map(({ id }) => id);
+    const deliveryIds = [...others, first!.padStart(10, "0"), ...upTo(600).map(() => second!)];
+    assert.deepEqual(await replayDeliveries(given.outbox(receivers), { deliveryIds, limit: 3 }), { reopened: 3 });
+    const statuses = (await given.rows()).slice(0, 4).map(({ status }) => status);
+    assert.deepEqual(statuses, ["pending", "pending", "pending", "dead"]);
+  },
+
   "pages newest first, without an empty last page": async (given) => {
     const outbox = given.outbox([onOrder("stock")]);
     await given.fire(outbox, ...upTo(4).map(order));
