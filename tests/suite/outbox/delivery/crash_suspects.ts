@@ -127,6 +127,19 @@ export const crashSuspectCases: Cases = each(aboutTime, {
     assert.equal(given.logs.problems().filter((line) => line.includes("alone")).length, 1);
   },
 
+  "a relay does not hold the successes of lapsed rows, which the next crash would repeat": async (given) => {
+    const recorded: number[] = [];
+    const outbox = given.outbox([receiver(Requested, "report", async () => {
+      await takeTime(2);
+      recorded.push((await given.rows()).filter(({ status }) => status === "succeeded").length);
+    })]);
+    await given.fire(outbox, ...reports(6));
+    await kill(given, 1, "report");
+    await using _ = await given.relay(outbox, { concurrency: 1 });
+    await waitFor(() => recorded.length === 6, { what: "every call" });
+    assert.deepEqual(recorded, [0, 1, 2, 3, 4, 5]);
+  },
+
   "a suspect batch is halved": async (given) => {
     assert.deepEqual(await batchSizesAfter(given, 2), [8, 4, 2, 1, 1]);
   },
