@@ -51,9 +51,12 @@ export async function shutDown(
     });
     return await work;
   }
-  log.warn("{running} receivers are still running at the end of the grace period; releasing their claims", {
-    running: scheduler.running.length,
-  });
+  // The work that remains may be only commits and writes of outcomes, which hold no slot.
+  if (scheduler.running.length > 0) {
+    log.warn("{running} receivers are still running at the end of the grace period; releasing their claims", {
+      running: scheduler.running.length,
+    });
+  }
   const reason = new RelayStopped();
   graceExpired.abort(reason);
   for (const attempt of scheduler.running) attempt.interrupt({ kind: "released", reason });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { event, notifyRelay, receiver, runRelay } from "../../../../mod.ts";
-import { waitFor } from "../../../support/wait_for.ts";
+import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
@@ -94,6 +94,23 @@ export const lifecycleCases: Cases = {
     const claimed = await given.storage.claim({ worker: "next", receivers, limit: 10 });
     assert.equal(claimed.length, 4, "All can be claimed at once");
   },
+
+  "a write that outlasts the grace period is not logged as a release": aboutTime(async (given) => {
+    let isRecording = false;
+    const storage = given.changed({
+      settle: async (...args) => {
+        isRecording = true;
+        await takeTime(200);
+        return await given.storage.settle(...args);
+      },
+    });
+    const outbox = given.outbox([onOrder("mail")], { storage });
+    await given.fire(outbox, order());
+    const relay = await given.relay(outbox, { grace: { milliseconds: 20 } });
+    await waitFor(() => isRecording, { what: "the outcome's write" });
+    assert.deepEqual(await relay.stop(), { succeeded: 1 });
+    assert.deepEqual(given.logs.problems(), []);
+  }),
 
   "100 immediate starts and stops leak nothing": async (given) => {
     let busy = 0;
