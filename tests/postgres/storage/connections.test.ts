@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { Pool } from "pg";
 import postgres, { type TransactionSql } from "postgres";
@@ -228,6 +229,21 @@ it("reveals no part of a password containing a slash", () => {
     assert.equal(postgresStorage<unknown>(factory as () => never).address, "postgres://127.0.0.1/shop");
   }
   assert.equal(postgresStorage(new Pool({ connectionString: url })).address, "postgres://127.0.0.1/shop");
+});
+
+it("names the database that a pg pool takes from the environment", () => {
+  const variables = { PGUSER: "app", PGHOST: "127.0.0.1", PGPORT: "1", PGDATABASE: "shop" };
+  const previous = { ...process.env };
+  Object.assign(process.env, variables);
+  try {
+    assert.equal(postgresStorage(new Pool()).address, "postgres://app@127.0.0.1:1/shop");
+    assert.equal(postgresStorage(new Pool({ port: 2, database: "crm" })).address, "postgres://app@127.0.0.1:2/crm");
+  } finally {
+    for (const name of Object.keys(variables)) {
+      if (previous[name] === undefined) delete process.env[name];
+      else process.env[name] = previous[name];
+    }
+  }
 });
 
 it("a pg connection lost right after connecting does not crash the process", async () => {

@@ -1,4 +1,5 @@
 /** The adapter for a pool of `pg` (node-postgres), and for Neon's pool, which has the same interface. */
+import { readVariable } from "../../../util/environment.ts";
 import { quoted } from "../identifiers.ts";
 import { type Client, evictEach, type Parameter, type Row, type Statement, withoutSecret } from "./client.ts";
 import { guardCheckout, trackCheckouts } from "./pg_checkouts.ts";
@@ -175,6 +176,10 @@ function addressOf(options: PgOptions): string {
       // Not a URL: fall back to the individual options.
     }
   }
-  const user = options.user ? `${options.user}@` : "";
-  return `postgres://${user}${options.host ?? "localhost"}:${options.port ?? 5432}/${options.database ?? ""}`;
+  // Like `pg`, takes each missing option from its variable.
+  const user = options.user || readVariable("PGUSER");
+  const host = options.host || readVariable("PGHOST") || "localhost";
+  const port = options.port || readVariable("PGPORT") || 5432;
+  const database = options.database || readVariable("PGDATABASE") || "";
+  return `postgres://${user ? `${user}@` : ""}${host}:${port}/${database}`;
 }
