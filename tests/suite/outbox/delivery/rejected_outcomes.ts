@@ -173,16 +173,20 @@ export const rejectedOutcomeCases: Cases = {
     await using database = await given.fresh();
     await database.storage.migrate();
     const ran: number[] = [];
-    await using outbox = given.outbox([onOrder("mail", ({ orderId }) => void ran.push(orderId))], {
-      storage: database.storage,
-      settings: { poll: { milliseconds: 20 } },
+    const broken = Promise.withResolvers<void>();
+    const mail = onOrder("mail", async ({ orderId }) => {
+      ran.push(orderId);
+      await broken.promise;
     });
+    await using outbox = given.outbox([mail], { storage: database.storage, settings: { poll: { milliseconds: 20 } } });
     const http = patientHealthApp(outbox);
     const isUnready = async () => /rejects the relay's statements/.test(await (await http.request("/readyz")).text());
     const refusals = () => given.logs.everything.split("until the database is repaired").length;
     await using relay = await given.relay(outbox);
-    const repair = await breakSettlement(database);
     await given.fire(outbox, order(1));
+    // A row that is slow to start is released, and that write would begin the outage before any handler had run.
+    await waitFor(() => ran.length > 0, { what: "the first delivery to start" });
+    const repair = await breakSettlement(database).finally(broken.resolve);
     await waitFor(isUnready, { what: "the probe to fail" });
     await given.fire(outbox, order(2));
     const before = refusals();
