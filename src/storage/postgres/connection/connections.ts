@@ -80,9 +80,6 @@ const MAX_DRAINING_POOLS = 2;
 /** Minimum time between warnings about the server's connection limit. */
 const LIMIT_WARNING_INTERVAL_MS = 60_000;
 
-const POOLER_WARNING =
-  "{address} {behaviour} start-up options (probably a pooler); claims run unprepared, without fixed plans";
-
 const BUN_JSON_ADVICE =
   "With Bun.sql, prepare changes how JSON is stored: while the pooler keeps prepared statements, " +
   "a parameter from JSON.stringify is stored as a JSON string. To store the value that it encodes, cast it with " +
@@ -533,10 +530,10 @@ export class Connections<Tx> {
 
   #onPoolerDetected(rejection: unknown): void {
     const isBunPreparing = this.#reusesStatementNames && this.prepare !== false;
-    log.warn(isBunPreparing ? `${POOLER_WARNING}. ${BUN_JSON_ADVICE}` : POOLER_WARNING, {
-      address: this.address,
-      behaviour: isStartupOptionError(rejection) ? "rejects" : "ignores",
-    });
+    const verb = isStartupOptionError(rejection) ? "rejects" : "ignores";
+    const warning =
+      `{address} ${verb} start-up options (probably a pooler); claims run unprepared, without fixed plans`;
+    log.warn(isBunPreparing ? `${warning}. ${BUN_JSON_ADVICE}` : warning, { address: this.address });
     this.#prepare.onPoolerDetected(isPreparedElsewhere(rejection));
   }
 
