@@ -250,6 +250,14 @@ describe("a direct pg connection", () => {
     await all.shop.trade(2);
   });
 
+  it("pins the plan of a claim, and leaves the session's settings alone", async () => {
+    await using all = await warm();
+    const text = "select current_setting($1::text) as value";
+    const setting = { ...prepared("setting", text), mayInline: true };
+    assert.deepEqual(await adaptPg(all.pool).runPinned!(setting, ["enable_seqscan"], 60_000), [["off"]]);
+    assert.deepEqual((await all.pool.query(text, ["enable_seqscan"])).rows, [{ value: "on" }]);
+  });
+
   it("runs a claim again whose result has changed its type", async () => {
     await using all = await warm();
     const { sql, schema } = all.place;

@@ -45,12 +45,6 @@ export const pgPreparedMutants: readonly Mutant[] = [
       "left open",
     ],
     ["pg: only listed statements are inlined", "if (!statement.mayInline)", "if (false)", "out of SQL text"],
-    [
-      "pg: a shared pool's plans are pinned",
-      "${PIN_TRANSACTION}; ",
-      "",
-      "scans no table",
-      "tests/postgres/storage/growth.slow.test.ts",
-    ],
+    ["pg: a shared pool's plans are pinned", "${PIN_TRANSACTION}; ", "", "pins the plan"],
   ]),
 ];
