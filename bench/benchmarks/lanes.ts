@@ -4,6 +4,7 @@ import { type Job, jobOf } from "../harness/job.ts";
 import type { OpenDatabase, Resources } from "../harness/resources.ts";
 import { type Benchmark, check, type Contestant } from "../harness/benchmark.ts";
 import { quantile } from "../harness/statistics.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const Flood = event<Job>("bench.flood");
 const Single = event<Job>("bench.single");
@@ -53,7 +54,7 @@ function claiming(name: string, open: OpenDatabase, beside: (n: number) => numbe
       const times: number[] = [];
       for (let i = 0; i < CLAIMS; i++) {
         const began = performance.now();
-        const rows = await outbox.storage.claim({ worker: "bench", receivers, limit: CLAIMED });
+        const rows = await backendOf(outbox.storage).claim({ worker: "bench", receivers, limit: CLAIMED });
         times.push(performance.now() - began);
         check(rows.length === CLAIMED, `a claim returned ${rows.length} rows, expected ${CLAIMED}`);
       }

@@ -16,6 +16,7 @@ import {
 } from "../../mod.ts";
 import { verifyWebhook, webhookBroker } from "../../src/brokers/webhook/mod.ts";
 import { listOf, type Setting, type Timed, type Workload } from "./workload.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 type Schema = NonNullable<AnyEventDefinition["schema"]>;
 
@@ -35,7 +36,7 @@ function removing(what: string, schema: Schema): Workload {
       const lines = linesOf(size);
       return async () => {
         await outbox.transaction((tx) => fire(tx, Ordered({ lines })));
-        const [stored] = await db.storage.operations.latestEvents(1);
+        const [stored] = await backendOf(db.storage).operations.latestEvents(1);
         return stored!.payload.match(/\{"sku":"[\w-]+","quantity":\d+\}/g)!.length;
       };
     },

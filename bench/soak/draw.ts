@@ -18,7 +18,7 @@ const PANELS: readonly Panel[] = [
   { title: "fire to handler start, 99th percentile of each second, ms", of: ({ latencyP99Ms }) => latencyP99Ms },
   { title: "relay memory, MB", of: ({ relayMegabytes }) => relayMegabytes },
   { title: "tables and indexes, MB", of: ({ tableMegabytes }) => tableMegabytes },
-  { title: "dead rows", of: ({ deadRows }) => deadRows },
+  { title: "dead rows", of: ({ bloat }) => bloat },
 ];
 
 /** Draws one panel per figure and one line per phase, shading the period of the open transaction. */

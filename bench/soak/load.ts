@@ -60,7 +60,7 @@ export class Load implements AsyncDisposable {
     for (let at = 1; at <= seconds; at++) {
       await Promise.race([sleep(Math.max(0, beganAt + at * 1_000 - performance.now())), this.#failing]);
       const { delivered, latencyP99Ms, relayMegabytes, heapMegabytes } = this.#reported;
-      const [deadRows = 0, tableMegabytes = 0] = await this.#tables.numbers(
+      const [bloat = 0, tableMegabytes = 0] = await this.#tables.numbers(
         `select sum(n_dead_tup), sum(pg_total_relation_size(relid)) / 1048576.0
          from pg_stat_user_tables where schemaname = 'owed'`,
       );
@@ -73,7 +73,7 @@ export class Load implements AsyncDisposable {
         latencyP99Ms,
         relayMegabytes,
         heapMegabytes,
-        deadRows,
+        bloat,
         tableMegabytes,
       };
       before = { fired, delivered };

@@ -23,7 +23,7 @@ export interface Sample extends Omit<RelayReport, "delivered"> {
   /** The backlog at the end of this second. */
   readonly owed: number;
   /** Dead tuples in all tables of the schema. */
-  readonly deadRows: number;
+  readonly bloat: number;
   /** Schema size, including indexes. */
   readonly tableMegabytes: number;
 }
@@ -54,7 +54,7 @@ export interface SoakCheck {
 /** The minimum ratio of a period's throughput to that of its baseline. */
 const MIN_RATE_RATIO = 0.85;
 /** The maximum growth factor of each figure. */
-const MAX_GROWTH = { latencyP99Ms: 1.5, relayMegabytes: 1.15, tableMegabytes: 1.5, deadRows: 1.5 };
+const MAX_GROWTH = { latencyP99Ms: 1.5, relayMegabytes: 1.15, tableMegabytes: 1.5, bloat: 1.5 };
 /** A smaller rise in latency is noise. */
 const LATENCY_TOLERANCE_MS = 5;
 /** About twice what the relay keeps under Deno. */
@@ -79,7 +79,7 @@ export function checkSoak({ phases: { plain = [], held = [], reclaimed = [] } }:
     checkGrowth("relayMegabytes", "MB of memory, from the second quarter to the last", quarter(plain, 1), steady),
     checkGrowth("tableMegabytes", "MB of tables, from the second quarter to the last", quarter(plain, 1), steady),
     checkGrowth(
-      "deadRows",
+      "bloat",
       "dead rows, from the plain run to the end of the held one",
       steady,
       quarter(quarter(held, 3), 3),
@@ -124,7 +124,7 @@ function checkLiveHeap(periods: readonly (readonly Sample[])[]): SoakCheck {
   };
 }
 
-type Size = "relayMegabytes" | "tableMegabytes" | "deadRows";
+type Size = "relayMegabytes" | "tableMegabytes" | "bloat";
 
 /** Compares the peaks of two periods, because a size rises and falls with pruning, vacuum and garbage collection. */
 function checkGrowth(size: Size, what: string, earlier: readonly Sample[], later: readonly Sample[]): SoakCheck {

@@ -1,6 +1,6 @@
 /** Finishes an ORM's one-time setup before the outbox takes a connection to lend to it. */
 import { unavailable } from "../storage/connection/errors.ts";
-import type { Storage } from "../storage/contract/storage.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 /** A symbol keeps the member out of the public `OrmAdapter`, and survives `{ ...adapter }`. */
@@ -19,7 +19,7 @@ const SETUP_TIMEOUT_MS = 5000;
  * Returns a function that opens a transaction with `begin`, but only once the setup has succeeded. Transactions that
  * began earlier could hold the whole pool, and wait forever for a setup that needs it.
  */
-export function afterSetup(adapter: WithSetup, storage: Storage): <R>(begin: () => Promise<R>) => Promise<R> {
+export function afterSetup(adapter: WithSetup, storage: Backend): <R>(begin: () => Promise<R>) => Promise<R> {
   const setUp = adapter[SET_UP];
   if (setUp === undefined) return (begin) => begin();
   let isDone = false;

@@ -1,6 +1,8 @@
 import { hasMethods, joinable } from "../firing/join_orm.ts";
 import type { Answer, Settlement } from "../storage/contract/settlement.ts";
-import type { Acknowledgement, Storage, StorageTransaction } from "../storage/contract/storage.ts";
+import type { Storage } from "../storage/contract/storage.ts";
+import { type Acknowledgement, type Backend, backendOf } from "../storage/contract/backend.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { BorrowedConnection } from "./borrowed_connection.ts";
 import { afterSetup } from "./setup.ts";
@@ -27,18 +29,21 @@ export function withOrm<Trx, Client>(
   storage: Storage<Client>,
   adapter: OrmAdapter<Trx, NoInfer<Client>>,
 ): Storage<Trx> {
-  if (!hasMethods(storage, "claim") || !hasMethods(adapter, "join", "transaction") || typeof adapter !== "object") {
+  if (!hasMethods(adapter, "join", "transaction") || typeof adapter !== "object") {
     throw new TypeError("Cannot use this ORM: pass a storage and an adapter, as in withOrm(storage, knexAdapter(db))");
   }
+  const backend = backendOf(storage, "use this ORM");
   const orm = adapter as OrmAdapter<Trx, unknown>;
-  const connect = afterSetup(orm, storage);
-  const overrides: Partial<Storage<Trx>> = {
+  const connect = afterSetup(orm, backend);
+  const overrides: Partial<Backend<Trx>> = {
     orm: orm.name,
+    // Its transactions would not be the ORM's.
+    syncWriter: undefined,
     async transaction(work) {
       let tx: OrmTransaction<Trx> | undefined;
       try {
         const result = await connect(() =>
-          storage.transaction(async (inner) => await work(tx = await lend(orm, inner)))
+          backend.transaction(async (inner) => await work(tx = await lend(orm, inner)))
         );
         await tx?.end(true);
         return result;
@@ -52,13 +57,13 @@ export function withOrm<Trx, Client>(
       if (access === undefined) {
         throw new TypeError(`Cannot join this value: it is not an open transaction of ${orm.name}`);
       }
-      return new OrmTransaction(orm, storage.join(joinable(trx, access)), orm.normalize?.(trx) ?? trx as Trx);
+      return new OrmTransaction(orm, backend.join(joinable(trx, access)), orm.normalize?.(trx) ?? trx as Trx);
     },
-    acknowledge: async (...args) => await lendAcknowledgement(orm, await connect(() => storage.acknowledge(...args))),
+    acknowledge: async (...args) => await lendAcknowledgement(orm, await connect(() => backend.acknowledge(...args))),
     acknowledgeAll: async (...args) =>
-      await lendAcknowledgement(orm, await connect(() => storage.acknowledgeAll(...args))),
+      await lendAcknowledgement(orm, await connect(() => backend.acknowledgeAll(...args))),
   };
-  return new Proxy(storage as Storage as Storage<Trx>, {
+  return new Proxy(backend as Backend as Backend<Trx>, {
     get(target, property) {
       const value: unknown = Reflect.get(Object.hasOwn(overrides, property) ? overrides : target, property);
       return typeof value === "function" ? value.bind(target) : value;
@@ -130,8 +135,8 @@ class OrmTransaction<Trx> implements StorageTransaction<Trx> {
   }
 
   /** Marks the transaction as rollback-only. */
-  doom(): Promise<void> {
-    return this.wrapped.doom();
+  markRollbackOnly(): Promise<void> {
+    return this.wrapped.markRollbackOnly();
   }
 
   async flush(): Promise<void> {

@@ -35,5 +35,6 @@ export type { DeliverOneOptions } from "../delivery/deliver_one.ts";
 export type { DeliverPendingOptions } from "../delivery/deliver_pending.ts";
 export type { DeliverTaskOptions } from "../delivery/deliver_task.ts";
 export type { RunRelayOptions } from "../relay/options.ts";
-export type { Migration, Status, Storage } from "../storage/contract/mod.ts";
+export type { Migration, Storage } from "../storage/contract/storage.ts";
+export type { Status } from "../storage/contract/states.ts";
 export type { TransactionOf, TypedDeclarations } from "../typed.ts";

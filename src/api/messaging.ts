@@ -48,4 +48,4 @@ export type {
 } from "../operations/recover/unblock_messages.ts";
 export type { AlsoAs } from "../publishing/also_as.ts";
 export type { PublishedEvent, PublishOptions } from "../publishing/publish.ts";
-export type { DeadReason } from "../storage/contract/mod.ts";
+export type { DeadReason } from "../storage/contract/inbox.ts";

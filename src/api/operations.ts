@@ -89,5 +89,5 @@ export type { Erased, EraseOptions } from "../operations/remove/erase.ts";
 export type { Pruned, PruneEventsOptions, PruneProgress } from "../operations/remove/prune.ts";
 export type { EventPeriod } from "../operations/shared/event_scan.ts";
 export type { ErrorDetail, FailureRecord } from "../storage/contract/failures.ts";
-export type { ListedDelivery, ListedStatus, TargetCounts } from "../storage/contract/mod.ts";
+export type { ListedDelivery, ListedStatus, TargetCounts } from "../storage/contract/delivery_log.ts";
 export type { Progress } from "../util/progress.ts";

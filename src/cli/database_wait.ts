@@ -4,6 +4,7 @@ import { isWorthWaitingFor, Startup } from "../storage/connection/startup.ts";
 import { systemClock } from "../util/clock.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { openStorage } from "./open_storage.ts";
+import { backendOf } from "../storage/contract/backend.ts";
 
 const FIRST_DELAY_MS = 250;
 
@@ -53,7 +54,7 @@ export class DatabaseWait {
     if (!url) return;
     const { storage, address } = await openStorage(url);
     try {
-      if (!/^(file:|:memory:)/i.test(address)) await this.retry(() => storage.pendingMigrations());
+      if (!/^(file:|:memory:)/i.test(address)) await this.retry(() => backendOf(storage).pendingMigrations());
     } catch {
       // The command's own connection reports a refusal.
       this.#signal.throwIfAborted();

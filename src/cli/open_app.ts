@@ -21,6 +21,7 @@ import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.t
 import { checkOwnDatabases, namespaceOf, warnOfLateVariables, warnOfUnusedNamespace } from "./unused_settings.ts";
 import process from "node:process";
 import { MODULE_PLACEHOLDER, setInvocation } from "../util/command_line.ts";
+import { backendOf } from "../storage/contract/backend.ts";
 
 /** An application's outbox, ready for a command. */
 export interface App {
@@ -195,8 +196,8 @@ async function openFunction(
   // Without a database, the function is still called: it may not use its argument, or only be asked for declarations.
   const opened = configured ?? await (usesShopFile ? openShopFile() : openStorage(":memory:"));
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
-  // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
-  if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {
+  // The function may ignore its argument. `withOrm` gives a view of it, which has the same migrations.
+  if (backendOf(outbox.storage).migrations[0] !== backendOf(opened.storage).migrations[0]) {
     await checkSettings([outbox], isOffline);
     return ownApp(outbox, name);
   }
@@ -262,7 +263,7 @@ function ownApp(outbox: Outbox, name: string): App {
     outboxName,
     name,
     get database() {
-      return outbox.storage.address;
+      return backendOf(outbox.storage).address;
     },
     get label() {
       return labelOf(this.database, outbox);
@@ -317,7 +318,7 @@ function describeDatabase({ address }: OpenedStorage): string {
  * @throws {MigrationsMissing} if a configured database has pending migrations
  */
 export async function requireMigrated({ outbox, migratesItself }: App): Promise<void> {
-  const { storage } = outbox;
+  const storage = backendOf(outbox.storage);
   if (migratesItself) await storage.migrate();
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {

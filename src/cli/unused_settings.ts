@@ -10,6 +10,7 @@ import { differ, type Place, placeOf } from "./database_place.ts";
 import { type LoadedVariables, warnOfUnloadedUrl } from "./env_files.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
+import { backendOf } from "../storage/contract/backend.ts";
 
 const LOAD_LATER =
   'in the entry point, replace the import and the option app with load: () => import("./outbox.ts"), ' +
@@ -33,7 +34,7 @@ export async function checkOwnDatabases(
   const places = late.size === 0 ? [] : await Promise.all(outboxes.map((outbox) => locate(outbox, isOffline)));
   const isElsewhere = named !== undefined && places.every((place) => place !== undefined && differ(place, named));
   const isConfirmed = named !== undefined && places.some((place) => place !== undefined && !differ(place, named));
-  const addresses = [...new Set(outboxes.map(({ storage }) => storage.address))].join(", ");
+  const addresses = [...new Set(outboxes.map(({ storage }) => backendOf(storage).address))].join(", ");
 
   // An outbox that is not on the URL that the file has replaced may have a database of its own, which is no mistake.
   const replacedUrl = unquoted(late.get("DATABASE_URL") ?? "");
@@ -77,7 +78,8 @@ export function warnOfUnusedNamespace(outboxes: readonly Outbox[]): void {
 }
 
 /** The schema or prefix that the environment names, such as "schema shop", if the storage's tables are under it. */
-export function namespaceOf({ migrations }: Storage): string | undefined {
+export function namespaceOf(storage: Storage): string | undefined {
+  const { migrations } = backendOf(storage);
   const [schema, prefix] = ["OWED_SCHEMA", "OWED_PREFIX"].map(readVariable);
   const creates = (table: string): boolean => migrations[0]!.sql.includes(`${table} (`);
   if (schema && creates(`"${schema.replaceAll('"', '""')}".events`)) return `schema ${schema}`;

@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import { type ResolvedSettings, resolveSettings } from "../declaration/settings.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { DatabaseCheck } from "../storage/connection/database_check.ts";
-import { type Backend, completeStorage } from "../storage/contract/backend.ts";
+import { type Backend, backendOf } from "../storage/contract/backend.ts";
 import { type Clock, systemClock } from "../util/clock.ts";
 import { otherCopyHint } from "../util/copies.ts";
 import type { Instant } from "../util/instant.ts";
@@ -33,7 +33,7 @@ export class BoundConsumer {
     this.#options = options;
     this.core = core;
     this.isListed = core !== undefined && options.outbox === undefined;
-    this.storage = core?.storage ?? completeStorage(options.storage!);
+    this.storage = core?.storage ?? backendOf(options.storage!);
     this.clock = clock;
     this.settings = core?.settings ?? resolveSettings(options.settings ?? {});
     this.handlers = handlersOf(name, options.handlers);

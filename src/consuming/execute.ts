@@ -12,7 +12,7 @@ import { ownTransaction } from "../firing/own_transaction.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import { LockConflict } from "../storage/contract/inbox.ts";
 import { blameOf } from "../storage/connection/errors.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { Blame } from "../util/failure_policy.ts";
 import { isPromise } from "../util/realm.ts";
 import { Interrupted, runWithTimeout } from "./timeout.ts";

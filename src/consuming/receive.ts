@@ -5,7 +5,7 @@ import { advanceKey, lockKey } from "../operations/recover/advance_key.ts";
 import type { KeptMessage, StoredMessage } from "../storage/contract/inbox.ts";
 import { WAITS_FOR_KEY } from "../storage/contract/message_order.ts";
 import type { Fence } from "../storage/contract/settlement.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { type Envelope, isUnreadable } from "../messaging/decode_envelope.ts";
 import { decideOrRelease, decideRerun, DUE_NOW, passTurn } from "./settle.ts";
@@ -158,7 +158,7 @@ async function receiveInside(work: PreparedMessage, arrival: Arrival, skipsHandl
       begun = tx;
       try {
         if (await isStale(work, scope)) {
-          await inbox.outrank(tx, row, clock.now());
+          await inbox.markStale(tx, row, clock.now());
           return "stale";
         }
         hasHandlerStarted = true;
@@ -272,7 +272,7 @@ async function storeUnprocessed(
     return isStored ? reportUnprocessed(consumer, row, decision, details) : undefined;
   }
   const { reason, error, failure } = decision;
-  if (!await writes.follow(inbox.bury(row, { attempts, maxAttempts, reason, error, failure }, clock.now()))) {
+  if (!await writes.follow(inbox.deadLetter(row, { attempts, maxAttempts, reason, error, failure }, clock.now()))) {
     return undefined;
   }
   reportUnprocessed(consumer, row, decision, details);

@@ -2,7 +2,7 @@
 
 import { DatabaseUnreachable } from "../errors.ts";
 import { type ClaimedMessage, type InboxSettlement, LockConflict } from "../storage/contract/inbox.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import type { MessageAttempt } from "./context.ts";
 import { decideOrRelease, DUE_NOW, postpone, record, reportLostClaim, reportSettlement } from "./settle.ts";

@@ -1,5 +1,5 @@
 import { DEFAULT_CONCURRENCY } from "../declaration/settings.ts";
-import type { Storage } from "../storage/contract/storage.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 import { logger } from "../util/log.ts";
 
 const log = logger(["delivery"]);
@@ -8,7 +8,7 @@ const log = logger(["delivery"]);
  * Lowers the requested concurrency to what the storage supports, with a warning if the user can fix that.
  * `isTransactional` says that every handler runs in a transaction, as a consumer's does.
  */
-export function clampedConcurrency(storage: Storage, requested: number, isTransactional = false): number {
+export function clampedConcurrency(storage: Backend, requested: number, isTransactional = false): number {
   const { maxTransactions = Infinity, singleWriter } = storage.capabilities;
   const maxConcurrency = Math.min(storage.capabilities.maxConcurrency, isTransactional ? maxTransactions : Infinity);
   // The drivers' default pool size equals the default concurrency. Handlers that each hold one of its connections would
@@ -34,7 +34,7 @@ export function clampedConcurrency(storage: Storage, requested: number, isTransa
  *
  * With one slot the result is 0, so each handler sees what the previous one has committed.
  */
-export function overlappingCommits(storage: Storage, concurrency: number): number {
+export function overlappingCommits(storage: Backend, concurrency: number): number {
   const { maxTransactions = 0 } = storage.capabilities;
   const spareConnections = Math.max(0, maxTransactions + 1 - concurrency);
   return Math.floor(Math.min(concurrency, spareConnections) / 2);

@@ -25,7 +25,7 @@ export interface DeliverOneOptions {
  * @param deliveryId the delivery's id, as `ctx.deliveryId` and the logs give it
  * @returns the new status, or null if the delivery is settled, in its retry delay, unknown to this process, claimed by
  * another worker, paused, over its receiver's limits, or behind another with the same ordering key. After
- * `NoLongerNeeded` or an erasure the status is `"cancelled"`, which the type omits for compatibility
+ * `NoLongerNeeded` or an erasure the status is `"cancelled"`
  * @throws the database's error if it is unreachable
  *
  * @example Run a delivery now
@@ -42,7 +42,7 @@ export function deliverOne(
   into: Outbox | Tx,
   deliveryId: string,
   options: DeliverOneOptions = {},
-): Promise<"succeeded" | "failed" | "dead" | "pending" | null> {
+): Promise<"succeeded" | "failed" | "dead" | "pending" | "cancelled" | null> {
   return inTarget(into, "deliver one", (target) => deliver(target, deliveryId, options));
 }
 
@@ -75,7 +75,7 @@ async function deliver(
   return statusOfOne(await pipeline.deliver(claim));
 }
 
-type AttemptStatus = "succeeded" | "failed" | "dead" | "pending";
+type AttemptStatus = "succeeded" | "failed" | "dead" | "pending" | "cancelled";
 
 /** Reads the status from the counts of a single delivery; null if no attempt was recorded. */
 export function statusOfOne(counts: DeliveryCounts): AttemptStatus | null {

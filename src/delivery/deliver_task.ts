@@ -45,7 +45,7 @@ export async function deliverTask(
   outbox: Outbox,
   message: TaskMessage,
   options: DeliverTaskOptions = {},
-): Promise<"succeeded" | "failed" | "dead" | "pending" | null> {
+): Promise<"succeeded" | "failed" | "dead" | "pending" | "cancelled" | null> {
   const core = coreOf(outbox, "deliver a task");
   return await withOutboxName(core.name, () => withHousekeeping(core, runTask(core, checkedMessage(message), options)));
 }

@@ -41,7 +41,8 @@ export interface DrainOutboxOptions {
  * @example A receiver that always fails
  * ```ts
  * import { createClient } from "@libsql/client";
- * import { createOutbox, drainOutbox, event, fire, receiver } from "@owed/outbox";
+ * import { createOutbox, event, fire, receiver } from "@owed/outbox";
+ * import { drainOutbox } from "@owed/outbox/testing";
  * import { libsqlStorage } from "@owed/outbox/libsql";
  *
  * const OrderPlaced = event<{ orderId: number }>("orders.placed");

@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
-import type { ClaimOnlyRequest } from "../storage/contract/storage.ts";
+import type { ClaimOnlyRequest } from "../storage/contract/backend.ts";
 import type { Instant } from "../util/instant.ts";
 import { WriteOutage } from "../util/write_outage.ts";
 import { Admission, type AdmissionOptions } from "./admission/admission.ts";

@@ -107,7 +107,7 @@ async function accept(scope: TxScope, routed: readonly Routed<Validated>[]): Pro
   const deliveries = routed.flatMap(({ event, deliveries }) =>
     deliveries.map((delivery) => ({ ...delivery, ...countedFrom(event.occurredAt, delivery) }))
   );
-  await storage.acceptEvents(scope.storageTx, routed.map(({ event }) => event.row), deliveries, clock.now());
+  await storage.acceptEvents!(scope.storageTx, routed.map(({ event }) => event.row), deliveries, clock.now());
   for (const { event } of routed) registerAfterCommit(scope, event);
 }
 

@@ -7,7 +7,7 @@ import { errorDetail } from "../retry/error_detail.ts";
 import { logFailure } from "../retry/log_failure.ts";
 import { maskDetail, maskOf } from "../retry/private_values.ts";
 import { errorType, logger } from "../util/log.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
 import { ChainStep, stepName } from "./chain.ts";
 

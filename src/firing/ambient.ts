@@ -3,7 +3,7 @@
 
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { sharedByCopies } from "../util/copies.ts";
 
 /** The event that a receiver is handling, recorded as the cause of any event it fires. */

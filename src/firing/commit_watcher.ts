@@ -1,14 +1,14 @@
 import process from "node:process";
 import type { Core } from "../core.ts";
 import { DatabaseUnreachable } from "../errors.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { captureContext } from "../util/async_context.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, dependsOnCommit, findCommitted, inFiringOrder, startAfterCommit } from "./after_commit.ts";
 import { type KeepAlive, keptAlive, requestKeepAlive } from "./keep_alive.ts";
-import { backendOf, LOOKUP_TIMEOUT_MS } from "./open_joins.ts";
+import { LOOKUP_TIMEOUT_MS, unwrapped } from "./open_joins.ts";
 import { captureScope } from "./scope.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { realTimers } from "../util/clock.ts";
@@ -159,7 +159,7 @@ export class CommitWatcher {
       const due = committed.filter((one) => this.#pending.has(one));
       this.#stopWatching(decided);
       // A slow receiver delays only the later events of its group: a transaction or, without ids, a connection.
-      const groups = Map.groupBy(due, ({ firedIn }) => backendOf(firedIn).id ?? backendOf(firedIn).client);
+      const groups = Map.groupBy(due, ({ firedIn }) => unwrapped(firedIn).id ?? unwrapped(firedIn).client);
       for (const fired of groups.values()) {
         const running = keptAlive(fired[0]!.keepAlive, () => startAfterCommit(this.#core, inFiringOrder(fired)));
         if (running === undefined) continue;
@@ -175,11 +175,11 @@ export class CommitWatcher {
 
   /** Finds the events of ended transactions, and those among them that were committed, if that matters. */
   async #findDecided(): Promise<{ decided: readonly Watched[]; committed: readonly Watched[] }> {
-    const all = [...new Set([...this.#pending].map(({ firedIn }) => backendOf(firedIn)))];
+    const all = [...new Set([...this.#pending].map(({ firedIn }) => unwrapped(firedIn)))];
     const ended = await this.#core.storage.operations.endedTransactions(all);
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
-    const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(backendOf(firedIn))));
+    const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(unwrapped(firedIn))));
     if (!dependsOnCommit(this.#core, decided)) return { decided, committed: decided };
     // An event was committed only if its row exists, since a savepoint may have rolled it back.
     return { decided, committed: await findCommitted(this.#core, decided) };

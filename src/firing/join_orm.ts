@@ -3,7 +3,8 @@
  * joining needs no setup. `adapters/` does the reverse: it lets an ORM write in the outbox's transaction.
  */
 import { QueryHandle } from "../storage/connection/query_handle.ts";
-import type { Storage, StorageTransaction } from "../storage/contract/storage.ts";
+import type { Backend } from "../storage/contract/backend.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { checkMembers } from "../util/lost_guards.ts";
 import { isPrisma8, prisma8Handle, requirePrismaOnPostgres } from "./prisma8.ts";
 
@@ -30,7 +31,7 @@ export type OrmAccess = { readonly client: unknown } | {
 };
 
 /** Joins the transaction of a driver, of a built-in ORM, or of the storage's own adapter. */
-export function joinAny<Client>(storage: Storage<Client>, trx: unknown): StorageTransaction<Client> {
+export function joinAny<Client>(storage: Backend<Client>, trx: unknown): StorageTransaction<Client> {
   if (storage.orm !== undefined) return storage.join(trx);
   const access = joinPrisma(trx) ?? joinDrizzle(trx) ?? joinKysely(trx) ?? joinKnex(trx) ?? joinTypeorm(trx);
   return storage.join(access === undefined ? trx : joinable(trx, access));

@@ -3,6 +3,7 @@ import type { Tx } from "../declaration/context.ts";
 import { commitWatcherOf } from "./commit_watcher.ts";
 import { joinAny } from "./join_orm.ts";
 import { TxScope } from "./transaction.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 
 /**
  * Wraps an open transaction of your driver or ORM for `fire`. You or your framework commit it. On-commit receivers and
@@ -30,7 +31,7 @@ import { TxScope } from "./transaction.ts";
 export function joinTransaction<Client>(outbox: Outbox<Client>, trx: unknown): Tx<Client> {
   const core = coreOf(outbox, "join a transaction");
   return TxScope.ownerOf(core, trx) as Tx<Client> | undefined ??
-    new WatchedScope(core, joinAny(outbox.storage, trx), true);
+    new WatchedScope(core, joinAny(core.storage as Backend<Client>, trx), true);
 }
 
 /**

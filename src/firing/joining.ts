@@ -3,14 +3,14 @@
 
 import type { Core, Join } from "../core.ts";
 import { TransactionEndedEarly } from "../errors.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { trackInBackground } from "../util/background.ts";
 import { completesWithin } from "../util/timeout.ts";
 import { type AfterCommit, dependsOnCommit, filterCommitted, inFiringOrder, runAfterCommit } from "./after_commit.ts";
 import { rejectSelfDeadlock, runWithAmbient, withTransaction } from "./ambient.ts";
 import { commitWatcherOf } from "./commit_watcher.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
-import { backendOf, LOOKUP_TIMEOUT_MS, OpenJoins, probe } from "./open_joins.ts";
+import { LOOKUP_TIMEOUT_MS, OpenJoins, probe, unwrapped } from "./open_joins.ts";
 import { TxScope } from "./transaction.ts";
 
 // How long to wait for an unawaited fire after the caller's work returns.
@@ -54,8 +54,8 @@ export async function joinTransactions<R, Client>(
       return await working;
     } finally {
       // Read now, before the next writer can begin on the same SQLite connection.
-      state.isOpen = scopes.some(({ storageTx }) => backendOf(storageTx).isOpen);
-      state.holdsFullPool = scopes.some(({ storageTx }) => backendOf(storageTx).holdsFullPool);
+      state.isOpen = scopes.some(({ storageTx }) => unwrapped(storageTx).isOpen);
+      state.holdsFullPool = scopes.some(({ storageTx }) => unwrapped(storageTx).holdsFullPool);
       state.unknown = scopes.map(({ storageTx }) => storageTx).filter(isUnknown);
     }
   };
@@ -90,7 +90,7 @@ export async function joinTransactions<R, Client>(
     if (!hasReturned) await runAfterFailure(core as Core, firedIn(scopes), state);
     if (error instanceof TransactionEndedEarly) throw error;
     // Any other error would suggest that everything was rolled back.
-    const hasNestedCommit = scopes.some(({ storageTx }) => backendOf(storageTx).hasNestedCommit);
+    const hasNestedCommit = scopes.some(({ storageTx }) => unwrapped(storageTx).hasNestedCommit);
     throw endedEarly() || hasNestedCommit ? new TransactionEndedEarly({ cause }) : cause;
   }
 }
@@ -115,7 +115,7 @@ interface JoinedState {
 }
 
 function isUnknown(tx: StorageTransaction): boolean {
-  return backendOf(tx).isOpen === undefined;
+  return unwrapped(tx).isOpen === undefined;
 }
 
 /**

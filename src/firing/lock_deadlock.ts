@@ -1,8 +1,9 @@
 // A transaction that is opened inside another can wait for that one's locks, while that one waits for it to end. The
 // database sees no deadlock, because the outer transaction waits in the application.
 
-import { type NestedSession, nestedSessionOf } from "../storage/connection/pool_identity.ts";
-import type { Storage, StorageTransaction } from "../storage/contract/storage.ts";
+import type { NestedSession } from "../storage/contract/pool.ts";
+import type { Backend } from "../storage/contract/backend.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../util/shared_timer.ts";
 
 /**
@@ -29,8 +30,8 @@ export class LockDeadlockWatch {
   }
 
   /** Call before the nested transaction's first statement. */
-  async identify(storage: Storage, nested: StorageTransaction): Promise<void> {
-    this.#session = await nestedSessionOf(storage, nested);
+  async identify(storage: Backend, nested: StorageTransaction): Promise<void> {
+    this.#session = await storage.pool?.nestedSession(nested);
   }
 
   /** Call once something awaits the nested transaction. Later calls do nothing. */

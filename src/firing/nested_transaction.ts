@@ -2,8 +2,9 @@
 // outer one, or so many overlap that the outer ones hold the whole pool.
 
 import { OutcomeUnknown } from "../errors.ts";
-import { poolOf } from "../storage/connection/pool_identity.ts";
-import type { Storage, StorageTransaction } from "../storage/contract/storage.ts";
+import { poolOf } from "../storage/contract/pool.ts";
+import type { Backend } from "../storage/contract/backend.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
 import { ambient, type AmbientTransaction } from "./ambient.ts";
@@ -31,7 +32,7 @@ export interface Enclosing {
 }
 
 /** The transactions around the caller that are on this storage's pool or at its address. Undefined if none. */
-export function enclosingTransactions(storage: Storage): Enclosing | undefined {
+export function enclosingTransactions(storage: Backend): Enclosing | undefined {
   let current = ambient()?.transaction;
   // With a single writer, `rejectSelfDeadlock` and the drivers refuse nesting.
   if (current === undefined || storage.capabilities.singleWriter) return undefined;
@@ -53,7 +54,7 @@ export function enclosingTransactions(storage: Storage): Enclosing | undefined {
  *   throws if the transaction was rejected in the meantime.
  */
 export function nestedTransaction<R>(
-  storage: Storage,
+  storage: Backend,
   enclosing: Enclosing,
   open: (onBegun: (scope: TxScope) => Promise<void>) => Promise<R>,
 ): Promise<R> {

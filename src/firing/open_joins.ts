@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { completesWithin } from "../util/timeout.ts";
 
 /** How long to wait for a lookup that may be queued behind the caller's own use of a connection. */
@@ -60,7 +60,7 @@ export class OpenJoins {
   joinedByCaller(): StorageTransaction[] {
     const found: StorageTransaction[] = [];
     for (let joined = this.#ofCaller(); joined !== undefined; joined = joined.previous) found.push(joined.tx);
-    return found.filter((tx) => backendOf(tx).isOpen !== false);
+    return found.filter((tx) => unwrapped(tx).isOpen !== false);
   }
 
   /**
@@ -72,14 +72,14 @@ export class OpenJoins {
 }
 
 /** The backend's own transaction, beneath any ORM wrapper. */
-export function backendOf(tx: StorageTransaction): StorageTransaction {
+export function unwrapped(tx: StorageTransaction): StorageTransaction {
   return tx.wrapped ?? tx;
 }
 
 /** Asks a transaction's own connection for its state. "ended" if unknown, so that a correct fire is never rejected. */
 export async function probe(tx: StorageTransaction): Promise<"open" | "aborted" | "ended"> {
   try {
-    const answer = backendOf(tx).isStillOpen?.();
+    const answer = unwrapped(tx).isStillOpen?.();
     const isOpen = answer && await completesWithin(answer.then(() => {}), LOOKUP_TIMEOUT_MS) && await answer;
     return isOpen ? "open" : "ended";
   } catch (error) {

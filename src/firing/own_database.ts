@@ -2,14 +2,13 @@
 // transaction's database, where this outbox never looks for them.
 import type { Core } from "../core.ts";
 import { otherDatabaseError } from "../storage/connection/other_database.ts";
-import { mayFillPool } from "../storage/connection/pool_identity.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { completesWithin } from "../util/timeout.ts";
-import { backendOf } from "./open_joins.ts";
+import { unwrapped } from "./open_joins.ts";
 
 const log = logger(["firing"]);
 
@@ -35,12 +34,12 @@ const verdicts = new WeakMap<Core, Map<string, Verdict>>();
  */
 export async function findOtherDatabase(core: Core, joined: StorageTransaction): Promise<TypeError | undefined> {
   // The transaction may have failed or ended, which its own statements report.
-  const id = await core.storage.operations.databaseId(backendOf(joined)).catch(() => undefined);
+  const id = await core.storage.operations.databaseId(unwrapped(joined)).catch(() => undefined);
   if (id === undefined) return undefined;
   const verdict = verdictOn(core, id);
   if (verdict.isOwn) return undefined;
   // If the callers hold every connection, the answer cannot come before they commit, and waiting would stall the pool.
-  const canWait = !mayFillPool(core.storage, backendOf(joined));
+  const canWait = !core.storage.pool?.mayBeFilledBy?.(unwrapped(joined));
   verdict.waiting ??= compare(core, id, verdict);
   if (canWait) await verdict.waiting;
   verdict.wasLetThrough ||= verdict.isOwn === undefined;

@@ -1,5 +1,5 @@
-import { isPoolExhaustedBy, poolOf } from "../storage/connection/pool_identity.ts";
-import type { Storage } from "../storage/contract/storage.ts";
+import { poolOf } from "../storage/contract/pool.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../util/shared_timer.ts";
 import type { AmbientTransaction } from "./ambient.ts";
 
@@ -14,7 +14,7 @@ const RECURRENCE_MS = 10;
 
 /** A nested transaction that is awaited, and has no connection yet. */
 export interface Waiter {
-  readonly storage: Storage;
+  readonly storage: Backend;
   /** The enclosing transactions on the same pool, from the innermost. */
   readonly holders: readonly AmbientTransaction[];
   reject(): void;
@@ -54,7 +54,7 @@ class DeadlockDetector {
     const victim = waiters.at(-1);
     if (victim === undefined) return;
     const held = new Set(waiters.flatMap(({ holders }) => holders.flatMap(({ held }) => held ?? [])));
-    const isExhausted = await isPoolExhaustedBy(victim.storage, [...held]).catch(() => false);
+    const isExhausted = await Promise.try(() => victim.storage.pool?.isExhaustedBy([...held])).catch(() => false);
     // A waiter has come or gone in the meantime.
     if (this.#timer !== timer) return;
     if (!isExhausted || !waiters.every(isEnclosed)) return this.#checkAfter(Math.min(delayMs * 2, STANDSTILL_MS));
@@ -74,7 +74,7 @@ export function isEnclosed({ holders }: Waiter): boolean {
 const detectors = new WeakMap<object, DeadlockDetector>();
 
 /** The detector that all storages on this one's pool share. */
-export function deadlockDetectorOf(storage: Storage): DeadlockDetector {
+export function deadlockDetectorOf(storage: Backend): DeadlockDetector {
   const pool = poolOf(storage);
   let detector = detectors.get(pool);
   if (detector === undefined) detectors.set(pool, detector = new DeadlockDetector());

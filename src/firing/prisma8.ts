@@ -37,7 +37,7 @@ export function requirePrismaOnPostgres({ raw }: Partial<Prisma8>): void {
   );
 }
 
-/** Wraps a transaction for `Storage.join`. */
+/** Wraps a transaction for `Backend.join`. */
 export function prisma8Handle(trx: Prisma8): QueryHandle {
   const rejectsAfterEnd = true;
   // Never false: an ended transaction may be nested in one that is still open.

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { type Core, inside } from "../core.ts";
 import type { Tx } from "../declaration/context.ts";
-import type { StorageTransaction } from "../storage/contract/storage.ts";
+import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { AfterCommit } from "./after_commit.ts";
 import type { Cause } from "./ambient.ts";
 import { confirmBesideJoined } from "./confirm_duplicate.ts";
@@ -162,7 +162,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
    */
   async markRollbackOnly(reason: unknown): Promise<void> {
     this.#veto ??= { reason };
-    if (this.#joined) await this.storageTx.doom();
+    if (this.#joined) await this.storageTx.markRollbackOnly();
   }
 
   /** Drops the post-commit work of vetoed events. */

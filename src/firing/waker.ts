@@ -1,4 +1,4 @@
-import type { Storage } from "../storage/contract/storage.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 import { trackInBackground } from "../util/background.ts";
 import { realTimers } from "../util/clock.ts";
 import { completesWithin } from "../util/timeout.ts";
@@ -10,7 +10,7 @@ const FLUSH_TIMEOUT_MS = 1_000;
  * The interval runs from the last send, so a steady stream of fires cannot starve it.
  */
 export class Waker {
-  readonly #storage: Storage;
+  readonly #storage: Backend;
   readonly #intervalMs: number;
   readonly #unsent: Set<Promise<void>>;
   #lastSent = -Infinity;
@@ -21,7 +21,7 @@ export class Waker {
   #requested: PromiseWithResolvers<void> | undefined;
 
   /** @param unsent holds a promise for each notification, from its request until it has been sent */
-  constructor(storage: Storage, intervalMs: number, unsent: Set<Promise<void>>) {
+  constructor(storage: Backend, intervalMs: number, unsent: Set<Promise<void>>) {
     this.#unsent = unsent;
     this.#storage = storage;
     this.#intervalMs = intervalMs;

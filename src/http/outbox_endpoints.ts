@@ -1,7 +1,7 @@
 import { coreOf, type Outbox } from "../core.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { gaugeSnapshot, isReadOnly, pendingMigrations } from "../operations/monitor/monitoring.ts";
-import { missingRights } from "../operations/monitor/privileges.ts";
+import { missingPrivileges } from "../operations/monitor/privileges.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
 import { CachedQuery } from "./cached_query.ts";
 import { deliver } from "./deliver.ts";
@@ -36,7 +36,7 @@ export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): Ou
   const queries = {
     schema: cached(() => pendingMigrations(core), 0),
     readOnly: cached(() => isReadOnly(core), 0),
-    rights: cached(() => missingRights(core), PRIVILEGES_MAX_AGE_MS),
+    rights: cached(() => missingPrivileges(core), PRIVILEGES_MAX_AGE_MS),
   };
   const gauges = cached(() => gaugeSnapshot(core), maxAgeMs);
   // `POST /deliver` uses receivers' recent durations to decide what fits its deadline. Start recording them now, so

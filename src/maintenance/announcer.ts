@@ -4,7 +4,7 @@ import { DatabaseUnreachable } from "../errors.ts";
 import { trackInBackground } from "../util/background.ts";
 import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
-import type { Announcement, Storage } from "../storage/contract/storage.ts";
+import type { Announcement, Backend } from "../storage/contract/backend.ts";
 import type { Declarer } from "./declarer.ts";
 
 const log = logger(["firing"]);
@@ -15,7 +15,7 @@ const log = logger(["firing"]);
  * process has announced their receiver for `orphanAfter`. A process that delivers reopens them when it announces.
  */
 export class Announcer {
-  readonly #storage: Storage;
+  readonly #storage: Backend;
   readonly #announcement: Announcement;
   readonly #orphanAfterMs: number;
   readonly #clock: Clock;
@@ -27,7 +27,7 @@ export class Announcer {
   #lastAt = -Infinity;
 
   constructor(
-    storage: Storage,
+    storage: Backend,
     announcement: Announcement,
     orphanAfterMs: number,
     clock: Clock,

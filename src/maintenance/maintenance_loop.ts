@@ -1,7 +1,7 @@
 import type { Core } from "../core.ts";
 import { type LaneSelection, servesOrphans } from "../delivery/lanes.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import { missingRights } from "../operations/monitor/privileges.ts";
+import { missingPrivileges } from "../operations/monitor/privileges.ts";
 import { realSleep } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
@@ -59,7 +59,7 @@ export async function runMaintenance(
       waitMs = backoff.recordFailure("look for orphans", error);
       watchdog.extend();
       // Logs the privilege, if one is missing.
-      await missingRights(core).catch(() => {});
+      await missingPrivileges(core).catch(() => {});
     }
     watchdog.tick(waitMs);
     await core.clock.sleep(waitMs, signal);

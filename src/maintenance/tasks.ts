@@ -1,7 +1,7 @@
 /** Lists an outbox's periodic maintenance tasks, and when each may run. `Upkeep` schedules them. */
 import type { Core } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
-import { missingRights } from "../operations/monitor/privileges.ts";
+import { missingPrivileges } from "../operations/monitor/privileges.ts";
 import { CleanupPlan, EXPIRY_STEPS } from "../operations/remove/cleanup_plan.ts";
 import { prune } from "../operations/remove/prune.ts";
 import { PruneCursors, RECHECKED_PAGES } from "../operations/remove/prune_cursors.ts";
@@ -44,7 +44,7 @@ export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: numbe
   const everyMs = roundMsOf(core) / 2;
   const tasks: (UpkeepTask & { readonly on: readonly Occasion[] })[] = [
     // If this query fails, the next announcement logs the reason.
-    { name: "check privileges", on: ["round"], everyMs, run: () => missingRights(core).catch(() => {}) },
+    { name: "check privileges", on: ["round"], everyMs, run: () => missingPrivileges(core).catch(() => {}) },
     { name: "end stalled sessions", on: ["round", "pass"], everyMs, run: () => endStalled(core) },
     {
       name: "assign ordering keys",

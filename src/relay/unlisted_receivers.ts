@@ -19,8 +19,9 @@ export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
   const { storage, registry, clock } = core;
   // After an outage, other processes need time to announce their receivers again.
   if (core.announcingForMs() < roundMsOf(core) / 2) return;
-  const unlisted = (await storage.strangers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
-    .filter((key) => !hasWarned(core, "unlisted", key));
+  const unlisted =
+    (await storage.unlistedReceivers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
+      .filter((key) => !hasWarned(core, "unlisted", key));
   if (unlisted.length === 0) return;
   const foreign = await readForeignReceivers(core, "relay");
   for (const receiver of unlisted) {

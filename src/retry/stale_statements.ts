@@ -3,7 +3,7 @@ import type { Clock } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { isControlError } from "./control_errors.ts";
-import type { Storage } from "../storage/contract/storage.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 import { stateOf } from "../util/resettable_state.ts";
 
 const log = logger(["delivery"]);
@@ -27,7 +27,7 @@ interface Episode {
 /** An outbox or a consumer. */
 interface Owner {
   readonly clock: Clock;
-  readonly storage: Pick<Storage, "capabilities">;
+  readonly storage: Pick<Backend, "capabilities">;
 }
 
 const createEpisodes = (): Map<string, Episode> => new Map();

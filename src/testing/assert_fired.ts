@@ -36,7 +36,8 @@ const MAX_PAYLOAD_LENGTH = 300;
  * @example After a function that fires
  * ```ts
  * import { createClient } from "@libsql/client";
- * import { assertFired, createOutbox, event, fire } from "@owed/outbox";
+ * import { createOutbox, event, fire } from "@owed/outbox";
+ * import { assertFired } from "@owed/outbox/testing";
  * import { libsqlStorage } from "@owed/outbox/libsql";
  *
  * const OrderPlaced = event<{ orderId: number; total: string }>("orders.placed");

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { createOutbox, drainOutbox, event, fire, receiver } from "@owed/outbox";
+import { createOutbox, event, fire, receiver } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { type SqliteDatabase, sqliteStorage } from "@owed/outbox/sqlite";
 import { withErrorCode } from "../../src/storage/sqlite/drivers/builtin_connection.ts";
 import { builtinDriverTests } from "../suite/storage/builtin_driver.ts";
 import { betterSqlite3 } from "../suite/storage/open_builtin_sqlite.ts";
 import { temporaryFile } from "../support/databases.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 // The driver's own types are not installed when this file is checked; types.slow.test.ts uses them.
 // deno-lint-ignore no-explicit-any
@@ -87,7 +89,7 @@ describe(betterSqlite3.name, () => {
   it("refuses to join a closed connection", async () => {
     await using app = await open();
     const closed = connect(app.file.path).exec("begin").close();
-    assert.throws(() => app.outbox.storage.join(closed), /the connection has none open/);
+    assert.throws(() => backendOf(app.outbox.storage).join(closed), /the connection has none open/);
   });
 
   it("guards pragma, a statement's connection and an iterator's statement", async () => {

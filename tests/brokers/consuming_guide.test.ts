@@ -28,6 +28,7 @@ import { brokerUrl } from "../support/brokers.ts";
 import { temporaryFile } from "../support/databases.ts";
 import { writeExample } from "../support/doc_module.ts";
 import { waitFor } from "../support/wait_for.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const GUIDE = "docs/messaging/consuming.md";
 const ORDERS = upTo(30);
@@ -66,7 +67,7 @@ async function openServices(connectTo: Connect) {
   const receivers = [publish(broker, [Placed, Cancelled, Changed])];
   const outbox = cleanup.use(createOutbox({ storage: libsqlStorage(openClient()), receivers }));
   const client = openClient();
-  const storage = libsqlStorage(client);
+  const storage = backendOf(libsqlStorage(client));
   await Promise.all([outbox.storage.migrate(), storage.migrate()]);
   await client.execute("create table orders (id integer primary key, status text)");
   const count = async (rows: string) => Number((await client.execute(`select count(*) from ${rows}`)).rows[0]![0]);

@@ -16,6 +16,7 @@ import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { temporaryFile } from "../support/databases.ts";
 import { waitFor } from "../support/wait_for.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 export const OrderPlaced = event<{ orderId: number }>("orders.placed");
 
@@ -67,7 +68,7 @@ export class Fixture implements AsyncDisposable {
   }
 
   rows(outbox: Outbox): Promise<DeliveryRecord[]> {
-    return outbox.storage.findDeliveries({});
+    return backendOf(outbox.storage).findDeliveries({});
   }
 
   /** Waits until every delivery has this status, and gives the attempts of each. */

@@ -6,6 +6,7 @@ import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../suite/outbox/logs.ts";
 import { startRelay } from "../support/relay.ts";
 import { waitFor } from "../support/wait_for.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 /** What an operator is shown while the delivery waits, and how to end the wait. */
 export interface ExpectedWait {
@@ -27,7 +28,7 @@ export async function assertWaitsForRepair(broker: Broker, expected: ExpectedWai
   });
   await outbox.transaction((tx) => fire(tx, Placed(null)));
   await using _relay = await startRelay(outbox);
-  const delivery = async () => (await outbox.storage.findDeliveries({}))[0]!;
+  const delivery = async () => (await backendOf(outbox.storage).findDeliveries({}))[0]!;
   const error = await waitFor(async () => (await delivery()).lastError, { what: "the stored error" });
   assert.match(error, expected.stored);
   assert.doesNotMatch(error, /can be reached/);

@@ -9,6 +9,7 @@ import { startRelay } from "../support/relay.ts";
 import { HANG_LIMIT_MS, waitFor } from "../support/wait_for.ts";
 import { launchChromium } from "../support/chromium.ts";
 import { DISTANT_BACKOFF, openShop, Placed, TOKEN } from "../suite/dashboard/fixture.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 /** A line of an accessibility tree for a control that has no name. */
 const UNNAMED_CONTROL = /^\s*- (button|link|checkbox|textbox|combobox|searchbox)(?! ")/m;
@@ -122,7 +123,7 @@ describe("the dashboard in Chromium", () => {
     await using server = await serveBehindProxy(shop.outbox);
     await using page = await openPage(browser);
     const { follow, press, see } = controlsOf(page);
-    const statuses = async () => (await shop.outbox.storage.findDeliveries({})).map(({ status }) => status);
+    const statuses = async () => (await backendOf(shop.outbox.storage).findDeliveries({})).map(({ status }) => status);
     const group = page.getByRole("article").filter({ hasText: "HTTP 410" });
     const failAndDismiss = async (ids: string[], count: string) => {
       await fireAll(shop.outbox, ids.map((id) => Placed({ id })));
@@ -167,7 +168,7 @@ describe("the dashboard in Chromium", () => {
       if (target === "customer-31" && id === "a") throw new Error("timed out");
     }, { targets: () => customers, backoff: DISTANT_BACKOFF });
     await using shop = await openShop("postgres", [hooks]);
-    const rows = () => shop.outbox.storage.findDeliveries({});
+    const rows = () => backendOf(shop.outbox.storage).findDeliveries({});
     const others = async () => (await rows()).filter(({ target }) => target !== broken);
     const attempted = (count: number) =>
       waitFor(async () => (await rows()).filter(({ attempts }) => attempts > 0).length === count, {

@@ -14,6 +14,7 @@ import { waitFor } from "../support/wait_for.ts";
 import { buildImage, type Image } from "./dockerfile.ts";
 import { freshClone, run } from "./project.ts";
 import { Terminal, timeoutMs } from "./terminal.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const header = readText("Dockerfile");
 const [, RELAY] = /^# +docker build -t owed-relay --build-arg RELAY=(\S+) \.$/m.exec(header)!;
@@ -44,7 +45,8 @@ describe("the root Dockerfile", () => {
 
     const order = { orderId: "1", customer: "ada@example.com", sku: "lamp", quantity: 1, cents: 4900 };
     const eventId = (await outbox.transaction((tx) => placeOrder(tx, order)))!;
-    const audit = async () => (await outbox.storage.findDeliveries({ eventId, receiverKey: "audit.trail" }))[0]!;
+    const audit = async () =>
+      (await backendOf(outbox.storage).findDeliveries({ eventId, receiverKey: "audit.trail" }))[0]!;
     await waitFor(async () => (await audit()).status === "succeeded", { what: "the audit trail" });
     assert.equal((await fetch(`http://127.0.0.1:${port}/livez`, { method: "HEAD" })).status, 200);
     await relay.stop();

@@ -5,6 +5,7 @@ import type { ClaimWindow } from "./database_state.ts";
 import type { Expectations } from "./checker.ts";
 import { CONTENDING, contendingReceivers } from "./contention.ts";
 import { directSqlIn, Ledger, LONGEST_OUTAGE_MS, type Owed } from "./ledger.ts";
+import type { Backend } from "../../src/storage/contract/backend.ts";
 
 /** The event that a storm's relays deliver. */
 export const Happened = event<{ n: number }>("proof.happened", { key: ({ n }) => `key-${Math.abs(n) % 5}` });
@@ -36,7 +37,7 @@ if (aheadMs !== 0) {
 }
 
 /** The ledger in the database of a storage. */
-export function ledgerOf(storage: Storage): Ledger {
+export function ledgerOf(storage: Backend): Ledger {
   return new Ledger(directSqlIn(storage));
 }
 
@@ -46,7 +47,7 @@ export function owedOn({ name }: Storage): Owed {
 }
 
 /** The application shared by a storm's relays and producer. Its receivers write to the ledger. */
-export function outbox(storage: Storage): Outbox {
+export function outbox(storage: Backend): Outbox {
   const ledger = ledgerOf(storage);
   const stock = receiver(Happened, "stock", async ({ n }, ctx) => {
     await ledger.began(ctx);

@@ -10,6 +10,7 @@ import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { type StartedProcess, startRelayProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { CONCURRENCY, outbox as bind, Reminded } from "./cancellation_app.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const reminders = (from: number, count: number) => Array.from({ length: count }, (_, n) => Reminded({ n: from + n }));
 
@@ -30,7 +31,7 @@ describe("a cancellation across relay processes", () => {
       );
       const gate = join(folder, "open");
       const { storage } = await openStorage(url);
-      const outbox = stack.use(bind(storage));
+      const outbox = stack.use(bind(backendOf(storage)));
       await storage.migrate();
       const app = new URL("cancellation_app.ts", import.meta.url).pathname;
       const args = [app, "--no-http", "--concurrency", `${CONCURRENCY}`];
@@ -38,7 +39,7 @@ describe("a cancellation across relay processes", () => {
       for (const _ of [1, 2]) {
         relays.push(stack.use(await startRelayProcess({ args, env: { DATABASE_URL: url, PROOF_GATE: gate } })));
       }
-      const hasDrained = async () => (await storage.health()).owed === 0;
+      const hasDrained = async () => (await backendOf(storage).health()).owed === 0;
       await outbox.transaction((tx) => fireAll(tx, reminders(-200, 200)));
       await waitFor(hasDrained, { what: "the quick deliveries" });
 
@@ -53,7 +54,7 @@ describe("a cancellation across relay processes", () => {
       for (const relay of relays) assert.equal((await exitOf(relay)).code, 0);
 
       assert.deepEqual(startsOf(relays), started);
-      for (const { id, eventId, status, attempts } of await storage.findDeliveries({})) {
+      for (const { id, eventId, status, attempts } of await backendOf(storage).findDeliveries({})) {
         if (!eventIds.includes(eventId)) continue;
         const n = started.find((start) => start.id === id)?.n;
         const expected = n === undefined ? ["cancelled", 0] : [n % 2 === 0 ? "succeeded" : "cancelled", 1];

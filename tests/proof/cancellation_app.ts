@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
 import process from "node:process";
-import { createOutbox, type DeliveryContext, event, type Outbox, receiver, type Storage } from "../../mod.ts";
+import { createOutbox, type DeliveryContext, event, type Outbox, receiver } from "../../mod.ts";
 import { waitFor } from "../support/wait_for.ts";
+import type { Backend } from "../../src/storage/contract/backend.ts";
 
 export const Reminded = event<{ n: number }>("proof.reminded", { key: ({ n }) => `key-${n % 10}` });
 
@@ -12,7 +13,7 @@ export const CONCURRENCY = 4;
  * Receivers that print each attempt. Those of events from 0 up then wait for the file `PROOF_GATE`, and fail if the
  * number is odd. Quick ones come first, so that the relay learns to claim ahead.
  */
-export function outbox(storage: Storage): Outbox {
+export function outbox(storage: Backend): Outbox {
   const attempt = async ({ n }: { n: number }, ctx: DeliveryContext): Promise<void> => {
     if (n < 0) return;
     // On a single writer, an open transaction would keep the cancellation waiting.

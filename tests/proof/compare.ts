@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Instant } from "../../src/util/instant.ts";
 import type { DeliveryRecord, ReceiverHealthRecord } from "../../src/storage/contract/records.ts";
-import type { Storage } from "../../src/storage/contract/storage.ts";
+import type { Backend } from "../../src/storage/contract/backend.ts";
 import type { Model, ModelRow } from "./model.ts";
 import { GRACE_MS, RECEIVERS } from "./steps.ts";
 
@@ -12,7 +12,7 @@ export interface Awaited extends Pick<ModelRow, "eventId" | "receiver" | "maxAtt
 
 /** Compares stored rows with the model's, and copies the ids of new rows into the model. */
 export async function compareRows(
-  storage: Storage,
+  storage: Backend,
   model: Model,
   awaited: readonly Awaited[],
   now: Instant,
@@ -50,10 +50,10 @@ export async function compareRows(
 }
 
 /** Compares the read-only queries: next due time, unregistered receivers and health. */
-export async function compareQueries(storage: Storage, model: Model, now: Instant): Promise<void> {
+export async function compareQueries(storage: Backend, model: Model, now: Instant): Promise<void> {
   assert.equal(await storage.nextDue(RECEIVERS, now), model.nextDue(RECEIVERS, now), "nextDue");
   assert.deepEqual(
-    await storage.strangers([], GRACE_MS, now),
+    await storage.unlistedReceivers([], GRACE_MS, now),
     model.unlistedReceivers([], GRACE_MS, now),
     "unlisted receivers",
   );

@@ -2,7 +2,7 @@ import { type Outbox, outboxHealth } from "../../mod.ts";
 import { coreOf } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
 import type { DeliveryRecord } from "../../src/storage/contract/records.ts";
-import type { Storage } from "../../src/storage/contract/storage.ts";
+import type { Backend } from "../../src/storage/contract/backend.ts";
 import type { Row } from "../suite/storage/harness.ts";
 import { patientHealthApp } from "../support/health_app.ts";
 import type { DirectSql, Owed } from "./ledger.ts";
@@ -91,7 +91,7 @@ export async function readState(outbox: Outbox, beside: DirectSql, claimWindow: 
 const UNDONE = new Error("only looked");
 
 /** Claims everything that is due at `now`, then rolls back. */
-async function claimableAt(storage: Storage, now: Instant): Promise<Set<string>> {
+async function claimableAt(storage: Backend, now: Instant): Promise<Set<string>> {
   const owed = (await storage.findDeliveries({})).filter(({ completedAt }) => completedAt === null);
   const receivers = [...new Set(owed.map(({ receiverKey }) => receiverKey))].map((key) => ({
     key,

@@ -8,11 +8,12 @@ import { createOutbox, fire } from "../../mod.ts";
 import { applicationStorage } from "../support/application_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const MOST_OWED = 60;
-const storage = process.env.PROOF_DRIVER === "pg"
-  ? (await import("./app_on_pg.ts")).outbox.storage
-  : await applicationStorage();
+const storage = backendOf(
+  process.env.PROOF_DRIVER === "pg" ? (await import("./app_on_pg.ts")).outbox.storage : await applicationStorage(),
+);
 const ledger = ledgerOf(storage);
 const listing = { outbox: bind(storage), owed: owedOn(storage) };
 const plain = {

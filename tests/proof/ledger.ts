@@ -1,6 +1,6 @@
 import type { Connection } from "mysql2/promise";
 import type { DeliveryContext } from "../../mod.ts";
-import type { Storage } from "../../src/storage/contract/storage.ts";
+import type { Backend } from "../../src/storage/contract/backend.ts";
 import { execute } from "../processes/e2e/app.ts";
 import type { OpenDatabase, Row } from "../suite/storage/harness.ts";
 import { takeTime, waitFor } from "../support/wait_for.ts";
@@ -33,7 +33,7 @@ export function directSqlOf(
 }
 
 /** Direct access to the database of a storage that `openStorage` opened. */
-export function directSqlIn(storage: Storage): DirectSql {
+export function directSqlIn(storage: Backend): DirectSql {
   return directSqlOf({ storage, table: tablesOf(storage), execute: storage.name === "MySQL" ? onMysql : execute });
 }
 
@@ -43,11 +43,11 @@ async function onMysql(client: unknown, sql: string): Promise<Row[]> {
 }
 
 /** Resolves a storage's default table names. */
-export function tablesOf(storage: Storage): (name: string) => string {
+export function tablesOf(storage: Backend): (name: string) => string {
   return (name) => hasSchema(storage) ? `owed.${name}` : `owed_${name}`;
 }
 
-function hasSchema({ name, capabilities }: Storage): boolean {
+function hasSchema({ name, capabilities }: Backend): boolean {
   return name !== "MySQL" && !capabilities.singleWriter;
 }
 

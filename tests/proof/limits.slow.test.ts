@@ -7,6 +7,7 @@ import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { type StartedProcess, startRelayProcess } from "../support/processes.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Called, GLOBAL_CONCURRENCY, outbox as bind, RATE } from "./limits_app.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const calls = (count: number) => Array.from({ length: count }, (_, n) => Called({ n }));
 
@@ -48,7 +49,9 @@ describe("limits across relay processes", () => {
       await outbox.transaction((tx) => fireAll(tx, calls(75)));
       const isDone = async () =>
         linesOf(relays, "rated").length >= RATE &&
-        (await storage.findDeliveries({ receiverKey: "capped" })).every(({ status }) => status === "succeeded");
+        (await backendOf(storage).findDeliveries({ receiverKey: "capped" })).every(({ status }) =>
+          status === "succeeded"
+        );
       await waitFor(isDone, { what: "the deliveries", everyMs: 100 });
       for (const relay of relays) relay.kill("SIGTERM");
       for (const relay of relays) assert.equal((await exitOf(relay)).code, 0);
@@ -56,9 +59,9 @@ describe("limits across relay processes", () => {
       assert.ok(peakOf(relays) <= GLOBAL_CONCURRENCY, `${peakOf(relays)} calls overlapped`);
       for (const relay of relays) assert.ok(peakOf([relay]) <= 2);
       assert.equal(linesOf(relays, "rated").length, RATE);
-      const rows = await storage.findDeliveries({});
+      const rows = await backendOf(storage).findDeliveries({});
       assert.equal(rows.reduce((sum, { attempts }) => sum + attempts, 0), 80 + RATE);
-      assert.deepEqual((await storage.limits!.read(["capped"]))[0]!.holders, []);
+      assert.deepEqual((await backendOf(storage).limits!.read(["capped"]))[0]!.holders, []);
     });
   }
 });

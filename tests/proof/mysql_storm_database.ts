@@ -6,6 +6,7 @@ import { takeTime } from "../support/wait_for.ts";
 import { createAccounts } from "./contention.ts";
 import { directSqlIn, Ledger } from "./ledger.ts";
 import { type StormDatabase, TROUBLE_MS } from "./storm_database.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 /** A private server with durable commits, in an unusual time zone. The processes may only read and write rows. */
 export async function openMysqlStormDatabase(): Promise<StormDatabase> {
@@ -16,7 +17,7 @@ export async function openMysqlStormDatabase(): Promise<StormDatabase> {
   stack.defer(() => storage.close());
   await storage.migrate();
   // The storage's transactions refuse DDL.
-  await new Ledger({ ...directSqlIn(storage), query }).create();
+  await new Ledger({ ...directSqlIn(backendOf(storage)), query }).create();
   await createAccounts({ query });
   await query("create user relay");
   await query("grant select, insert, update, delete on test.* to relay");
@@ -25,7 +26,7 @@ export async function openMysqlStormDatabase(): Promise<StormDatabase> {
   through.username = "relay";
   const owned = stack.move();
   return {
-    storage,
+    storage: backendOf(storage),
     url: through.href,
     troubles: {
       "the server ends every session": async () => {

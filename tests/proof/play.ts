@@ -5,10 +5,10 @@ import { CleanupPlan, EXPIRY_STEPS } from "../../src/operations/remove/cleanup_p
 import { prune } from "../../src/operations/remove/prune.ts";
 import { scanAll } from "../../src/operations/remove/prune_cursors.ts";
 import type { PrunePolicy } from "../../src/operations/remove/prune_policy.ts";
-import { completeStorage } from "../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 import type { ClaimedDelivery } from "../../src/storage/contract/records.ts";
 import type { Fence, Settlement } from "../../src/storage/contract/settlement.ts";
-import type { Storage, StorageTransaction } from "../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../src/storage/contract/transaction.ts";
 import type { OpenDatabase } from "../suite/storage/harness.ts";
 import { aDelivery, after, anEvent } from "../suite/storage/samples.ts";
 import { type Awaited, compareQueries, compareRows } from "./compare.ts";
@@ -66,7 +66,7 @@ export const RARE_SITUATIONS: readonly Reached[] = ["given back", "requeued", "e
 /** Runs a script on a storage and on the model, comparing after each step. The tables must be empty. */
 export class Play {
   readonly #database: OpenDatabase;
-  readonly #storage: Storage;
+  readonly #storage: Backend;
   readonly #model = new Model();
   // An hour ahead, so script times are always later than the database clock.
   #now: Instant = BigInt(Date.now() + 3_600_000) * 1000n + 123n;
@@ -310,7 +310,7 @@ export class Play {
     if (events.length === 0) return;
     const { id } = events[event % events.length]!;
     const deliveries = to.map((receiverKey) => aDelivery({ id }, { receiverKey, maxAttempts: 3 }));
-    await completeStorage(this.#storage).operations.pruneCancellations();
+    await backendOf(this.#storage).operations.pruneCancellations();
     const answer = await this.#storage.reopen([{ eventId: id, deliveries }], this.#now);
     const rows = [...this.#model.rows.values()].filter(({ eventId }) => eventId === id);
     const ended = rows.filter((row) => to.includes(row.receiver) && !this.#model.isOwed(row));
@@ -357,7 +357,7 @@ export class Play {
       expiringReceivers: null,
       awaitedEvents: null,
     };
-    const core = { storage: completeStorage(this.#storage) } as Core;
+    const core = { storage: backendOf(this.#storage) } as Core;
     const plan = new CleanupPlan(core, EXPIRY_STEPS, { retentionMs: RETENTION_MS, now: this.#now });
     const pruned = await prune(core, {
       policy,
@@ -382,7 +382,7 @@ export class Play {
 
   async #endOrphans({ worker }: Of<"end orphans">): Promise<void> {
     const known = [...this.#known];
-    const unlisted = await this.#storage.strangers(known, GRACE_MS, this.#now);
+    const unlisted = await this.#storage.unlistedReceivers(known, GRACE_MS, this.#now);
     assert.deepEqual(unlisted, this.#model.unlistedReceivers(known, GRACE_MS, this.#now), "unlisted receivers");
     const wanted = { receivers: unlisted, limit: 100, dueForMs: GRACE_MS };
     const expected = this.#model.claimable(wanted, this.#now);

@@ -2,7 +2,7 @@ import { createClient } from "@libsql/client";
 import postgres from "postgres";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { roleOf } from "../../src/storage/postgres/roles.ts";
-import type { Storage } from "../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 import type { Kind } from "../processes/e2e/deployment.ts";
 import { freshDatabase, temporaryFile } from "../support/databases.ts";
 import { holdSnapshot } from "../support/snapshot.ts";
@@ -13,7 +13,7 @@ import { ledgerOf } from "./app.ts";
 /** A storm's database and its injectable faults. */
 export interface StormDatabase extends AsyncDisposable {
   /** A direct connection for the checker. */
-  readonly storage: Storage;
+  readonly storage: Backend;
   /** The URL for child processes, whose connections the faults affect. */
   readonly url: string;
   /** Faults by name. Each has ended when its promise resolves. */
@@ -102,10 +102,10 @@ async function onLibsql(): Promise<StormDatabase> {
   };
 }
 
-async function migrated(url: string, stack: AsyncDisposableStack): Promise<Storage> {
+async function migrated(url: string, stack: AsyncDisposableStack): Promise<Backend> {
   const { storage } = await openStorage(url);
   stack.defer(() => storage.close());
   await storage.migrate();
-  await ledgerOf(storage).create();
-  return storage;
+  await ledgerOf(backendOf(storage)).create();
+  return backendOf(storage);
 }

@@ -6,6 +6,7 @@ import { tables } from "../../examples/shop/schema.ts";
 import { createOutbox, event, fire, receiver, type Storage } from "../../mod.ts";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { commandHost } from "../support/cli/command.ts";
+import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 
 /** An empty database. */
 export interface ShopDatabase extends AsyncDisposable {
@@ -33,7 +34,7 @@ const COMMANDS = [
 ];
 
 /** Stores an event and its deliveries, without the announcement that a fire makes. */
-async function store(storage: Storage, name: string, keys: readonly string[]): Promise<void> {
+async function store(storage: Backend, name: string, keys: readonly string[]): Promise<void> {
   storage.announce = () => Promise.resolve([]);
   const Happened = event<null>(name);
   const receivers = keys.map((key) => receiver(Happened, key, () => {}));
@@ -45,12 +46,13 @@ async function store(storage: Storage, name: string, keys: readonly string[]): P
 const FOREIGN: Record<string, (database: ShopDatabase, storage: Storage) => Promise<unknown>> = {
   'table "customers"': (database) => database.execute("create table customers (id integer primary key)"),
   'table "orders"': (database) => database.execute("create table orders (id integer primary key)"),
-  'event "user.signed_up"': (_, storage) => store(storage, "user.signed_up", []),
-  'receiver "email.receipt"': (_, storage) => store(storage, "orders.placed", ["email.receipt"]),
+  'event "user.signed_up"': (_, storage) => store(backendOf(storage), "user.signed_up", []),
+  'receiver "email.receipt"': (_, storage) => store(backendOf(storage), "orders.placed", ["email.receipt"]),
   'application "billing"': (_, storage) =>
-    storage.announce({ app: "billing", release: "", receivers: ["audit.trail"] }),
-  'receiver "mail"': (_, storage) => storage.announce({ app: "shop", release: "", receivers: ["mail"] }),
-  'consumer "search"': (_, storage) => storage.inbox.announce("search", [{ topic: "orders.placed", version: 1 }]),
+    backendOf(storage).announce({ app: "billing", release: "", receivers: ["audit.trail"] }),
+  'receiver "mail"': (_, storage) => backendOf(storage).announce({ app: "shop", release: "", receivers: ["mail"] }),
+  'consumer "search"': (_, storage) =>
+    backendOf(storage).inbox.announce("search", [{ topic: "orders.placed", version: 1 }]),
 };
 
 export function exampleShopCases(open: () => Promise<ShopDatabase>): void {
@@ -73,7 +75,10 @@ export function exampleShopCases(open: () => Promise<ShopDatabase>): void {
     await using _closed = { [Symbol.asyncDispose]: () => storage.close() };
     await storage.migrate();
     await FOREIGN[found]!(database, storage);
-    const state = async () => [await storage.findDeliveries({}), (await storage.operations.inspect()).announced];
+    const state = async () => [
+      await backendOf(storage).findDeliveries({}),
+      (await backendOf(storage).operations.inspect()).announced,
+    ];
     const before = await state();
     for (const args of commands) {
       const { code, stdout, stderr } = await host.relay(args);

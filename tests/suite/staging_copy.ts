@@ -38,6 +38,7 @@ import { NODE_FLAGS, runtimePath, thisRuntime } from "../support/processes.ts";
 import { startRelay } from "../support/relay.ts";
 import { readText } from "../support/source_files.ts";
 import { waitFor } from "../support/wait_for.ts";
+import { backendOf } from "../../src/storage/contract/backend.ts";
 
 const PAGE = "docs/operations/staging.md";
 const Placed = event<string>("orders.placed");
@@ -111,7 +112,7 @@ export class Shop {
     await outbox.storage.migrate();
     await pause(outbox, { receiver: "paused" });
     const eventId = (await outbox.transaction((tx) => fire(tx, Placed("old"))))!;
-    await outbox.storage.claimOnly({
+    await backendOf(outbox.storage).claimOnly({
       worker: "busy",
       receivers: [{ key: "claimed", leaseMs: 3_600_000 }],
       only: { eventIds: [eventId] },

@@ -6,11 +6,10 @@ import assert from "node:assert/strict";
 import type { Client, InArgs, InStatement, TransactionMode } from "@libsql/client";
 import postgres3, { type TransactionSql } from "postgres";
 import postgres from "postgres4";
-import { type Backend, completeStorage } from "../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { queueOf } from "../../src/storage/sqlite/connection/queued_client.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../src/storage/contract/storage.ts";
 
 export type StorageCall = (storage: Backend) => Promise<unknown>;
 
@@ -22,11 +21,6 @@ export interface Sent<Values> {
 export interface SentToPostgres extends Sent<(string | number | null)[]> {
   /** The statements with which the call had changed session settings by then, such as those of the planner. */
   readonly settings: readonly string[];
-}
-
-/** Adds the one method that a built-in storage lacks. The proxy of `completeStorage` would ignore a replaced method. */
-function backendOf(storage: Storage): Backend {
-  return Object.assign(storage, { handOver: completeStorage(storage).handOver }) as Backend;
 }
 
 /** Options for postgres.js that record each statement in `sent`. */
@@ -106,7 +100,7 @@ export async function libsqlTraffic(client: Client, call: StorageCall): Promise<
   };
   // An earlier storage may have queued the client.
   const driver = queueOf(client).unqueued as Client;
-  const storage = libsqlStorage({
+  const storage = backendOf(libsqlStorage({
     protocol: driver.protocol,
     closed: false,
     batch: driver.batch,
@@ -121,7 +115,7 @@ export async function libsqlTraffic(client: Client, call: StorageCall): Promise<
       tx.batch = (statements) => batch.call(tx, statements.map(record));
       return tx;
     },
-  });
+  }));
   await storage.pendingMigrations();
   sent.length = 0;
   try {

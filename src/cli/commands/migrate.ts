@@ -11,6 +11,7 @@ import { type Report, reportOnEach } from "../each_outbox.ts";
 import { type App, type AppRequest, openApp } from "../open_app.ts";
 import { printVerbatim } from "../output.ts";
 import { appArgument, integerOption } from "../options.ts";
+import { backendOf } from "../../storage/contract/backend.ts";
 
 const parser = object({
   app: appArgument(),
@@ -62,7 +63,7 @@ async function execute(
   if (waitForDatabase) return await waitAndApply(request);
   if (!print) return await reportOnEach(request, null, apply);
   const { outbox } = await openApp({ ...request, isOffline: true });
-  const { storage } = outbox;
+  const storage = backendOf(outbox.storage);
   try {
     if (roles) {
       const script = storage.rolesScript();
@@ -94,7 +95,7 @@ async function waitAndApply(request: AppRequest): Promise<number> {
 }
 
 async function apply(app: App): Promise<Report> {
-  const { storage } = app.outbox;
+  const storage = backendOf(app.outbox.storage);
   const applied = await storage.migrate();
   const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
   return { text: () => done.length > 0 ? done : UP_TO_DATE };

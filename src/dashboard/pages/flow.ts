@@ -31,8 +31,8 @@ export async function flowPage(context: PageContext): Promise<Page> {
 
 function tree(nodes: readonly CausationNode[], startMs: number, depth: number): Content {
   const items = nodes.map(({ id, name, key, atMs, deliveries, effects }) => {
-    const results = deliveries.map(([receiver, status, count]) =>
-      badge(status, count > 1 ? `${receiver} ×${count}` : receiver)
+    const results = deliveries.map(({ receiverKey, status, count }) =>
+      badge(status, count > 1 ? `${receiverKey} ×${count}` : receiverKey)
     );
     return html`
       <li>

@@ -49,7 +49,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       countLink(receiver.failing, "failed", key, "warn"),
       countLink(receiver.dead, "dead", key, "bad"),
       countLink(receiver.scheduled, "scheduled", key),
-      activity && sparkline(activity, key),
+      sparkline(activity, key),
     ];
   });
   return {

@@ -1,6 +1,6 @@
 import type { Fence } from "../../storage/contract/settlement.ts";
 import { claimKey, latestClaims } from "../../storage/sql/settle.ts";
-import type { Renewal } from "../../storage/contract/storage.ts";
+import type { Renewal } from "../../storage/contract/backend.ts";
 import { describeDuration } from "../../util/duration.ts";
 import { realSleep } from "../../util/clock.ts";
 import { errorType, logger } from "../../util/log.ts";
@@ -35,7 +35,7 @@ export interface HeldLease {
   onLost(): void;
 }
 
-/** Extends leases in the database, and returns the ids that count as renewed. For `onBusy`, see `Storage.renew`. */
+/** Extends leases in the database, and returns the ids that count as renewed. For `onBusy`, see `Backend.renew`. */
 export type Renew = (renewals: readonly Renewal[], onBusy: (id: string) => void) => Promise<Set<string>>;
 
 /**

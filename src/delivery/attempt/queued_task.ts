@@ -11,7 +11,7 @@
  */
 import type { Core } from "../../core.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
-import type { Renewal } from "../../storage/contract/storage.ts";
+import type { Renewal } from "../../storage/contract/backend.ts";
 import type { QueuedTask } from "../../storage/contract/waits.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";

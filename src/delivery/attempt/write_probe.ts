@@ -1,5 +1,5 @@
 import type { FencedSettlement } from "../../storage/contract/settlement.ts";
-import type { Storage } from "../../storage/contract/storage.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** No claim has this fence, so writing it changes nothing. It still needs every table lock that an outcome needs. */
 const NO_OUTCOME: FencedSettlement = {
@@ -9,10 +9,10 @@ const NO_OUTCOME: FencedSettlement = {
 
 /** Tests whether outcomes can be recorded, ahead of a request that would do harm while it waits for a lock. */
 export class WriteProbe {
-  readonly #storage: Storage;
+  readonly #storage: Backend;
   #running: Promise<unknown> | undefined;
 
-  constructor(storage: Storage) {
+  constructor(storage: Backend) {
     this.#storage = storage;
   }
 

@@ -6,7 +6,7 @@ import { DEEP_REPEATS, describeCycle, MAX_DEPTH, stepName } from "../../firing/c
 import { type ChainCount, ChainCounts } from "../../firing/chain_counts.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
 import type { ClaimedDelivery, EventRecord } from "../../storage/contract/records.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { stateOf } from "../../util/resettable_state.ts";

@@ -7,7 +7,7 @@
  * - Each receiver or topic of a member is an owner. A freed slot goes to the waiting owner that holds the fewest.
  */
 import type { Core } from "../../core.ts";
-import { poolOf } from "../../storage/connection/pool_identity.ts";
+import { poolOf } from "../../storage/contract/pool.ts";
 import { defaultReservedSlots, Share, SlotPool } from "../admission/slot_pool.ts";
 import { TargetShares } from "../admission/target_shares.ts";
 

@@ -1,5 +1,5 @@
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
-import type { Position } from "../../storage/contract/storage.ts";
+import type { Position } from "../../storage/contract/backend.ts";
 
 /** A slower claim has probably scanned many dead index entries. */
 const SLOW_MS = 2;

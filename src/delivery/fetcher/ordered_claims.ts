@@ -7,7 +7,7 @@ import type { Instant } from "../../util/instant.ts";
 import type { OrderedReceiver } from "../../storage/contract/ordered.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import type { ClaimSize } from "../../storage/sql/claimed.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { leaseOf } from "../attempt/attempt.ts";
 import type { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";

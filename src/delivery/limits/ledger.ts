@@ -3,7 +3,7 @@ import { isGlobal, type ReceiverLimits } from "../../declaration/receiver_limits
 import type { LimitRecord, LimitUsage } from "../../storage/contract/limits.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { targetKey } from "../../storage/contract/keys.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";

@@ -5,7 +5,7 @@
 import type { Core } from "../../core.ts";
 import { isGlobal } from "../../declaration/receiver_limits.ts";
 import type { LimitUsage } from "../../storage/contract/limits.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type ReachedLimit, reachedLimit } from "./allowance.ts";
 import { localSlotsOf } from "./local_slots.ts";

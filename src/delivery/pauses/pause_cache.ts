@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { waitingSince } from "../../storage/sql/claimed.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
 import { covers, indexByTarget, isActive, pausedBetween } from "./periods.ts";
 

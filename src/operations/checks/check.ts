@@ -2,7 +2,7 @@ import { type Core, coreOf, needsOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { DatabaseUnreachable, MigrationsDiffer } from "../../errors.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
-import type { DatabaseFault, MissingRight } from "../../storage/contract/operations.ts";
+import type { DatabaseFault, MissingPrivilege } from "../../storage/contract/operations.ts";
 import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
@@ -17,6 +17,7 @@ import { messageFindings } from "./messages.ts";
 import { HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NOTE, standbyFindings } from "./standby.ts";
 import { missedEventFindings } from "../missed/report.ts";
 import { unroutedFindings } from "./unrouted.ts";
+import { type Backend, backendOf } from "../../storage/contract/backend.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -66,7 +67,7 @@ export async function checkOutbox(outbox: Outbox, options: CheckOutboxOptions = 
 export async function checkWithNotes(outbox: Outbox, options: CheckOutboxOptions = {}): Promise<Finding[]> {
   const findings = await findingsAndNotes(outbox, options);
   const missing = findings.filter(({ id }) => id === "M001");
-  if (missing.length < outbox.storage.migrations.length) return findings;
+  if (missing.length < backendOf(outbox.storage).migrations.length) return findings;
   const what = `the database has not been migrated: all ${missing.length} migrations are missing`;
   return findings.flatMap((one) => one === missing[0] ? [{ ...one, what }] : missing.includes(one) ? [] : [one]);
 }
@@ -102,7 +103,7 @@ async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
   const { storage } = core;
   const { signal } = run;
   const needs = needsOf(core);
-  const rights = await storage.operations.missingRights(needs);
+  const rights = await storage.operations.missingPrivileges(needs);
   signal?.throwIfAborted();
   if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
   const policies = faultFindings("P002", await storage.operations.rowSecurity(needs));
@@ -128,12 +129,14 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
   const inspection = await storage.operations.inspect(now);
   const finishedAt = Date.now();
   signal?.throwIfAborted();
-  const hears = settings.wake === "notify" ? await storage.operations.hears(LISTEN_TIMEOUT_MS) : null;
+  const receivesNotifications = settings.wake === "notify"
+    ? await storage.operations.receivesNotifications(LISTEN_TIMEOUT_MS)
+    : null;
   signal?.throwIfAborted();
   const declarations = await storage.applications.declarations();
   return [
     ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
-    ...databaseFindings(inspection, { hears, ...now === undefined ? { startedAt, finishedAt } : {} }),
+    ...databaseFindings(inspection, { receivesNotifications, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, declarations, core),
     ...await unroutedFindings(core, inspection, declarations),
     ...sharedReceiverFindings(declarations, core, inspection),
@@ -153,7 +156,7 @@ function sorted(findings: Finding[]): Finding[] {
   );
 }
 
-function privilegeFinding({ what, remedy }: MissingRight): Finding {
+function privilegeFinding({ what, remedy }: MissingPrivilege): Finding {
   return { id: "P001", level: "error", what: `this process may not ${what}, which a relay needs`, hint: remedy };
 }
 
@@ -166,7 +169,7 @@ function faultFindings(id: string, faults: readonly DatabaseFault[]): Finding[] 
   }));
 }
 
-async function missingMigrations(storage: Outbox["storage"]): Promise<Finding[]> {
+async function missingMigrations(storage: Backend): Promise<Finding[]> {
   try {
     const missing = await storage.pendingMigrations();
     return missing.map(({ version, name }) => ({

@@ -1,4 +1,4 @@
-import type { DeadRows, HeldSnapshot, Inspection } from "../../storage/contract/operations.ts";
+import type { HeldSnapshot, Inspection, TableBloat } from "../../storage/contract/operations.ts";
 import { type Finding, formatDuration } from "./finding.ts";
 import { owedCommand } from "../../util/command_line.ts";
 
@@ -9,7 +9,7 @@ const LIMITS = {
   /** Replication slot lag, in transactions. */
   slotTransactions: 1_000_000,
   /** Dead rows of one table, if they outnumber the live ones. */
-  deadRows: 100_000,
+  bloat: 100_000,
   /** Fraction of the notification queue in use. Once it is full, commits that notify fail. */
   queueUsage: 0.25,
   /** How far this process's clock may be from the database's. */
@@ -27,7 +27,7 @@ export const XA_NOTE: Finding = {
 /** Measurements taken by the client. */
 interface ClientMeasurements {
   /** Whether LISTEN works; null if it is not needed. */
-  readonly hears: boolean | null;
+  readonly receivesNotifications: boolean | null;
   /** Local time before and after the inspection, in milliseconds. Absent if the database's clock was not read. */
   readonly startedAt?: number;
   readonly finishedAt?: number;
@@ -36,9 +36,9 @@ interface ClientMeasurements {
 /** Finds problems in the database's schema and state. */
 export function databaseFindings(
   inspection: Inspection,
-  { hears, startedAt, finishedAt }: ClientMeasurements,
+  { receivesNotifications, startedAt, finishedAt }: ClientMeasurements,
 ): Finding[] {
-  const { missing, invalidIndexes, heldSnapshots, deadRows, notifyQueueUsage } = inspection;
+  const { missing, invalidIndexes, heldSnapshots, bloat, notifyQueueUsage } = inspection;
   const findings: Finding[] = missing.map((part) => ({
     id: "S001",
     level: "error",
@@ -65,7 +65,7 @@ export function databaseFindings(
     });
   }
   findings.push(...(heldSnapshots ?? []).filter(isHeldTooLong).map(heldFinding));
-  findings.push(...(deadRows ?? []).filter(isFarBehind).map(deadFinding));
+  findings.push(...(bloat ?? []).filter(isFarBehind).map(deadFinding));
   if ((notifyQueueUsage ?? 0) > LIMITS.queueUsage) {
     findings.push({
       id: "D003",
@@ -74,7 +74,7 @@ export function databaseFindings(
       hint: "A listening session has a long-running transaction; end it before notifications fail",
     });
   }
-  if (hears === false) {
+  if (receivesNotifications === false) {
     findings.push({
       id: "D004",
       level: "warning",
@@ -123,11 +123,11 @@ function heldFinding({ by, name, heldMs, transactions }: HeldSnapshot): Finding 
   };
 }
 
-function isFarBehind({ dead, live }: DeadRows): boolean {
-  return dead > LIMITS.deadRows && dead > live;
+function isFarBehind({ dead, live }: TableBloat): boolean {
+  return dead > LIMITS.bloat && dead > live;
 }
 
-function deadFinding({ table, dead, live }: DeadRows): Finding {
+function deadFinding({ table, dead, live }: TableBloat): Finding {
   return {
     id: "D002",
     level: "warning",

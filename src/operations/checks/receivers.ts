@@ -19,12 +19,12 @@ export function receiverFindings(
   // Uses the same cutoff as the relay's orphan detection.
   const running = inspection.announced.filter(({ app, lastSeen }) => lastSeen > since && !isRoutingKey(app));
   // `unrouted.ts` reports the others.
-  const owing = inspection.owing.filter(({ receiverKey }) => receiverKey !== ROUTER_KEY);
+  const owed = inspection.owed.filter(({ receiverKey }) => receiverKey !== ROUTER_KEY);
   const elsewhere = Map.groupBy(running.filter((one) => !listed.has(one.receiverKey)), (one) => one.receiverKey);
   const owners = ownersOfForeignReceivers(core, inspection.announced, declarations);
   return [
-    ...orphanFindings({ ...inspection, owing }, listed, elsewhere, owners),
-    ...eventFindings(owing, registry.events, elsewhere),
+    ...orphanFindings({ ...inspection, owed }, listed, elsewhere, owners),
+    ...eventFindings(owed, registry.events, elsewhere),
     ...registry.isPlainProducer ? [] : [...elsewhere].map(([key, by]) => elsewhereFinding(key, by, app, inspection)),
     ...absentFindings(registry.durableKeys, running.filter((one) => one.app === app), inspection),
   ];
@@ -33,7 +33,7 @@ export function receiverFindings(
 type Elsewhere = ReadonlyMap<string, readonly AnnouncedReceiver[]>;
 
 function orphanFindings(
-  { owing: owedCounts, announced, now }: Inspection,
+  { owed: owedCounts, announced, now }: Inspection,
   listed: Set<string>,
   elsewhere: Elsewhere,
   owners: ReadonlyMap<string, string>,

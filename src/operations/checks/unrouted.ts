@@ -10,10 +10,10 @@ const MAX_NAMES = 1000;
 /** Finds the events of plain producers that no relay has routed in time. */
 export async function unroutedFindings(
   { storage }: Core,
-  { owing, now }: Inspection,
+  { owed, now }: Inspection,
   declarations: readonly DeclarationRecord[],
 ): Promise<Finding[]> {
-  const waiting = owing.filter(({ receiverKey }) => receiverKey === ROUTER_KEY);
+  const waiting = owed.filter(({ receiverKey }) => receiverKey === ROUTER_KEY);
   if (waiting.length === 0) return [];
   const workers = declarations.filter(({ kind }) => kind === "delivers")
     .map(({ definition }): Profile => JSON.parse(definition))

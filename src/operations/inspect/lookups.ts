@@ -15,15 +15,17 @@ export async function oldestEventTime(outbox: Outbox): Promise<Date | undefined>
 }
 
 /** Returns the id of a delivery's event, or undefined if the delivery does not exist. */
-export async function eventIdOfDelivery({ storage }: Outbox, deliveryId: string): Promise<string | undefined> {
+export async function eventIdOfDelivery(outbox: Outbox, deliveryId: string): Promise<string | undefined> {
+  const { storage } = coreOf(outbox, "look up a delivery");
   return (await storage.findDeliveries({ deliveryId }))[0]?.eventId;
 }
 
 /** Returns the distinct ids that do not exist. */
 export async function unknownIds(
-  { storage }: Outbox,
+  outbox: Outbox,
   ids: { readonly eventIds: readonly string[]; readonly deliveryIds: readonly string[] },
 ): Promise<{ events: readonly string[]; deliveries: readonly string[] }> {
+  const { storage } = coreOf(outbox, "look up ids");
   return {
     events: await storage.operations.unknownEvents([...new Set(ids.eventIds)]),
     deliveries: await storage.operations.unknownDeliveries([...new Set(ids.deliveryIds)]),

@@ -193,7 +193,7 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
 }
 
 // Explains a due delivery that no relay's heartbeat covers. Recent claims and successes decide whether its lane is
-// served, because scheduled `deliverPending` calls and older relays write no heartbeat.
+// served, because scheduled `deliverPending` calls write no heartbeat.
 function unclaimed(core: Core, row: DeliveryRecord, pauses: PauseSnapshot, laneActiveAtMs: number): Waiting {
   const { lane } = core.registry.receivers.get(row.receiverKey)!.policy;
   const claimableAtMs = Math.max(

@@ -1,14 +1,14 @@
 import { type Core, needsOf } from "../../core.ts";
 import { logger } from "../../util/log.ts";
-import type { MissingRight } from "../../storage/contract/operations.ts";
+import type { MissingPrivilege } from "../../storage/contract/operations.ts";
 
 const log = logger(["relay"]);
 
 /** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
-export async function missingRights(core: Core): Promise<MissingRight[]> {
+export async function missingPrivileges(core: Core): Promise<MissingPrivilege[]> {
   const { operations } = core.storage;
   const needs = needsOf(core);
-  const missing = [...await operations.missingRights(needs)];
+  const missing = [...await operations.missingPrivileges(needs)];
   for (const { level, what, repair } of await operations.rowSecurity(needs)) {
     if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair};`, hides: true });
   }

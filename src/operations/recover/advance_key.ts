@@ -5,7 +5,7 @@
 
 import type { Core } from "../../core.ts";
 import { type MessageKey, type QueuedMessage, WAITS_FOR_KEY } from "../../storage/contract/message_order.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 
 /** An outbox or a consumer. */
 type Owner = Pick<Core, "storage" | "clock">;

@@ -1,7 +1,7 @@
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { DeadMessageRecord, DeadReason } from "../../storage/contract/inbox.ts";
-import { hasFingerprint } from "../shared/fingerprint.ts";
+import { fingerprintOf } from "../shared/fingerprint.ts";
 import { Groups, type RowGroup } from "../shared/groups.ts";
 import { advanceStalledKeys } from "./advance_key.ts";
 import { shownError } from "../shared/shown_error.ts";
@@ -155,7 +155,7 @@ export async function changeDeadMessages(
   const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], what);
   const count = await changeAll<DeadMessageRecord>(core, filter, options, {
     fetchPage: (next) => inbox.dead(next),
-    matches: ({ error }) => fingerprint === undefined || hasFingerprint(error, fingerprint),
+    matches: ({ error }) => fingerprint === undefined || fingerprintOf(error) === fingerprint,
     onSelected,
     change: (ids) => inbox[action](ids, core.clock.now()),
   }, what);

@@ -1,8 +1,7 @@
 // Previews (see `shared/preview.ts`) for backfill and replay. Their deliveries may not exist yet, so each is identified
 // by its receiver, target and event instead of an id.
 import type { Core } from "../../core.ts";
-import type { NewDelivery } from "../../storage/contract/records.ts";
-import type { Reopened, Reopening } from "../../storage/contract/storage.ts";
+import type { NewDelivery, Reopened, Reopening } from "../../storage/contract/records.ts";
 import type { Instant } from "../../util/instant.ts";
 import { scopeOf } from "../shared/preview.ts";
 

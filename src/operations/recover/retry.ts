@@ -4,7 +4,7 @@ import { byId } from "../../storage/sql/claimed.ts";
 import { requireFlag } from "../../util/validation.ts";
 import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "../shared/filters.ts";
-import { hasFingerprint } from "../shared/fingerprint.ts";
+import { fingerprintOf } from "../shared/fingerprint.ts";
 import { scopeOf } from "../shared/preview.ts";
 import type { RequeueDeadOptions } from "./requeue.ts";
 import { unmask } from "../shared/references.ts";
@@ -71,7 +71,7 @@ async function* selection({ storage, clock }: Core, options: RetryNowOptions): A
   const { confirmed } = scopeOf(options);
   const isSelected = (row: RetryableRecord): boolean =>
     (receivers === undefined || receivers.includes(row.receiverKey)) &&
-    (fingerprint === undefined || hasFingerprint(row.lastError, fingerprint)) &&
+    (fingerprint === undefined || fingerprintOf(row.lastError) === fingerprint) &&
     (confirmed?.includes(row.id, row.changedAt) ?? true);
   const selected = new Map<string, Selected>();
   for (const scan of scansOf(receivers, deliveryIds)) {

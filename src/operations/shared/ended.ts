@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import type { EndedRecord, EndedStatus } from "../../storage/contract/operations.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "./filters.ts";
-import { hasFingerprint } from "./fingerprint.ts";
+import { fingerprintOf } from "./fingerprint.ts";
 import { unmask } from "./references.ts";
 
 /** Filters for dead, orphaned or cancelled deliveries. */
@@ -33,7 +33,7 @@ export async function* endedPages(
       yield rows.filter((row) =>
         (receivers === undefined || receivers.includes(row.receiverKey)) &&
         (target === undefined || row.target === target) &&
-        (fingerprint === undefined || hasFingerprint(row.lastError, fingerprint))
+        (fingerprint === undefined || fingerprintOf(row.lastError) === fingerprint)
       );
     }
   }

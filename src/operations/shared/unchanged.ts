@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { StorageTransaction } from "../../storage/contract/storage.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 
 /**
  * Returns the number of rows that an operation has changed. None may mean that an earlier call did the work, so that

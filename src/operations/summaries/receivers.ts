@@ -6,7 +6,6 @@ import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
 import { maskBlockedKeys, maskPauses } from "../inspect/masks.ts";
 import { blockedKeys } from "../monitor/health.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
-import { ALL_ROWS } from "./samples.ts";
 
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
@@ -26,7 +25,7 @@ export interface ReceiverSummary extends QueueSample {
  * Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them.
  */
 export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
-  const queues = await core.storage.samples.queues(ALL_ROWS, core.clock.now(), only);
+  const queues = await core.storage.samples.queues(core.clock.now(), only);
   const allPauses = await maskPauses(core, await activePauses(core));
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));

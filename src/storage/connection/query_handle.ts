@@ -5,7 +5,7 @@ type Query = (
 ) => PromiseLike<readonly object[]>;
 
 /**
- * An ORM's open transaction, in the form that the ORM adapters pass to `Storage.join`. It is a class so that a storage
+ * An ORM's open transaction, in the form that the ORM adapters pass to `Backend.join`. It is a class so that a storage
  * can tell it from a driver's transaction with `instanceof`. Postgres runs its statements through `query`, and MySQL
  * needs `connection`.
  */

@@ -64,7 +64,7 @@ export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
 export interface StorageApplications {
   /** Stores an application's declarations, in place of those with the same kind and name. */
   declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
-  /** Returns every application's declarations; none if the table is missing or this role may not read it. */
+  /** Returns every application's declarations. */
   declarations(route?: "relay" | "background", within?: StorageTransaction): Promise<DeclarationRecord[]>;
   /**
    * Returns one entry for each receiver of each application.
@@ -72,8 +72,6 @@ export interface StorageApplications {
    * @param route `"relay"` never waits for a connection that a receiver holds, but may have to open another
    */
   lastAnnouncements(route: "relay" | "background", within?: StorageTransaction): Promise<LastAnnouncement[]>;
-  /** Like `declarations`, but rejects where that would return none, for callers that delete by what they read. */
-  requireDeclarations(): Promise<DeclarationRecord[]>;
   /** Whether the table has a row. */
   hasRows(table: "events" | "inbox" | "dead_messages"): Promise<boolean>;
   /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */

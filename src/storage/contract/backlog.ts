@@ -22,10 +22,6 @@ export interface StorageBacklog {
    * and `blocksOnDead` is set. Otherwise it is the key's leased delivery, or its first owed one.
    */
   predecessor(deliveryId: string, blocksOnDead: boolean): Promise<Predecessor | null>;
-}
-
-/** With the methods that the public `Storage` lacks. */
-export interface BackendBacklog extends StorageBacklog {
   /** The receivers that have a delivery under a lease that has not expired. */
   leased(now?: Instant): Promise<Set<string>>;
 }

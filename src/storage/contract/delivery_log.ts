@@ -98,8 +98,14 @@ export interface StatusCount {
   readonly isPartial: boolean;
 }
 
-/** The searches that are not part of the public `Storage`. */
-export interface BackendDeliveryLog extends StorageDeliveryLog {
+/** Searches deliveries in any status. */
+export interface StorageDeliveryLog {
+  /** Returns the matches with the highest ids, in descending order, from one snapshot. */
+  list(match: DeliverySearch, limit: number, now?: Instant): Promise<ListedDelivery[]>;
+  /** Yields the errors of all matches in batches, each with lower ids than the one before. */
+  errors(match: DeliverySearch, now?: Instant): AsyncIterable<readonly DeliveryError[]>;
+  /** Counts by target, in any order. Reads neither successes nor deliveries without a target. */
+  targets(match: Pick<DeliverySearch, "receiverKeys" | "target">, now?: Instant): Promise<TargetRecord[]>;
   /** Counts what `list` would find in each status. Its cost is bounded: no query reads more than `maxRows` rows. */
   count(
     match: Omit<DeliverySearch, "statuses">,
@@ -111,14 +117,4 @@ export interface BackendDeliveryLog extends StorageDeliveryLog {
     match: Omit<DeliverySearch, "statuses">,
     limit: number,
   ): Promise<[id: string, eventId: string, receiverKey: string, target: string][]>;
-}
-
-/** Searches deliveries in any status. */
-export interface StorageDeliveryLog {
-  /** Returns the matches with the highest ids, in descending order, from one snapshot. */
-  list(match: DeliverySearch, limit: number, now?: Instant): Promise<ListedDelivery[]>;
-  /** Yields the errors of all matches in batches, each with lower ids than the one before. */
-  errors(match: DeliverySearch, now?: Instant): AsyncIterable<readonly DeliveryError[]>;
-  /** Counts by target, in any order. Reads neither successes nor deliveries without a target. */
-  targets(match: Pick<DeliverySearch, "receiverKeys" | "target">, now?: Instant): Promise<TargetRecord[]>;
 }

@@ -1,4 +1,4 @@
-/** Types for ordered delivery; see `Storage.claimOrdered`. */
+/** Types for ordered delivery; see `Backend.claimOrdered`. */
 import type { Instant } from "../../util/instant.ts";
 import type { ClaimedDelivery } from "./records.ts";
 

@@ -7,7 +7,7 @@ export interface PauseRecord {
   readonly scope: "receiver" | "lane";
   /** The receiver's key or the lane's name. For a target, the key followed by `#` and the target's digest. */
   readonly name: string;
-  /** Set if only one target is paused. `receivers` is then empty, so that older releases pause nothing. */
+  /** Set if only one target is paused. `receivers` is then empty. */
   readonly target?: { readonly receiverKey: string; readonly name: string };
   /** The number of writes so far. */
   readonly version: number;

@@ -1,6 +1,6 @@
 /**
  * A transaction that is open on the database. It is "joined" if the application opened it and passed it to
- * `Storage.join`. Its "owner" is then the application code or ORM that will commit it.
+ * `Backend.join`. Its "owner" is then the application code or ORM that will commit it.
  */
 export interface StorageTransaction<Client = unknown> {
   /** The driver's handle for this transaction. */
@@ -36,5 +36,5 @@ export interface StorageTransaction<Client = unknown> {
   /** Writes an ORM's buffered changes. Call it when the work has succeeded, before the commit. */
   flush?(): Promise<void>;
   /** Marks this transaction as rollback-only: it cannot commit, even if user code opened it. */
-  doom(): Promise<void>;
+  markRollbackOnly(): Promise<void>;
 }

@@ -13,7 +13,7 @@ import { completesWithin } from "../../util/timeout.ts";
 import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/settlement.ts";
 import { wasWritten } from "../sql/cancellation.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../contract/backend.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { ManagedTransaction } from "./connection/managed_transaction.ts";
 import { lockClaims, settle, settleIn } from "./settle.ts";
@@ -124,7 +124,7 @@ class MysqlAcknowledgement<Tx> implements Acknowledgement<Tx> {
     if (this.#state !== "open") return;
     this.#end("abandoned");
     const own = this.#own;
-    if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.doom());
+    if (own === undefined) return await this.#savepoint!.undo().catch(() => this.#outer.markRollbackOnly());
     this.#outer.refuse(ENDED);
     if (await completesWithin(own.rollback(), ROLLBACK_TIMEOUT_MS, sharedTimers)) return;
     // Close the connection first. If it went back to the pool, a late kill could hit its next user.

@@ -5,7 +5,7 @@
  */
 import type { Instant } from "../../util/instant.ts";
 import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/storage.ts";
+import type { Appended } from "../contract/backend.ts";
 import { transactionEnded } from "./connection/joined_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { takeDedupeKeys } from "./key_locks.ts";
@@ -66,8 +66,8 @@ async function insert(
   // The application may catch the error and commit, so no part of the fire may remain. If it cannot be deleted, the
   // transaction becomes rollback-only.
   if (results.slice(0, eventInserts.length).every(hasWritten)) {
-    await retract(session, tables, events.map(({ id }) => id)).catch(() => tx.doom());
-  } else if (results.some(hasWritten)) await tx.doom();
+    await retract(session, tables, events.map(({ id }) => id)).catch(() => tx.markRollbackOnly());
+  } else if (results.some(hasWritten)) await tx.markRollbackOnly();
   // If no insert failed, they wrote nothing because the joined transaction had ended.
   throw results.find((result) => result.status === "rejected")?.reason ?? transactionEnded("fire");
 }

@@ -11,7 +11,7 @@ import type { Instant } from "../../util/instant.ts";
 import { RENEWAL_HEAD_START_MS } from "../connection/deadline.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import type { ClaimedDelivery } from "../contract/records.ts";
-import type { ClaimOnlyRequest, ClaimRequest, Position, TakeRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest, ClaimRequest, Position, TakeRequest } from "../contract/backend.ts";
 import type { ClaimTargetsRequest, TargetQuota } from "../contract/targets.ts";
 import { byClaimOrder, byId, remainingAfter } from "../sql/claimed.ts";
 import type { MysqlTables } from "./identifiers.ts";

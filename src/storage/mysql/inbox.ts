@@ -79,7 +79,7 @@ export class MysqlInbox extends SqlInbox implements StorageInbox {
     return (blameOf(error) ?? "either") === "either" ? undefined : error as Error;
   }
 
-  hasSessionEnded(tx: StorageTransaction): boolean {
+  override hasSessionEnded(tx: StorageTransaction): boolean {
     return MysqlTransaction.of(tx).hasSessionEnded;
   }
 

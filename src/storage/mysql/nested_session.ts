@@ -1,5 +1,5 @@
-import type { NestedSession } from "../connection/pool_identity.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { NestedSession } from "../contract/pool.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { escapedSql } from "./escaped_sql.ts";
 import { MysqlTransaction } from "./transaction.ts";

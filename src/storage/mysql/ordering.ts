@@ -16,7 +16,7 @@ import type { ClaimedDelivery } from "../contract/records.ts";
 import { isFilled } from "../sql/claimed.ts";
 import { targetDigest } from "../contract/keys.ts";
 import { nextOrderKeys, type ScannedKey } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest } from "../contract/backend.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { type ClaimContext, claimNamed, claimRows, quotasAfter } from "./claim.ts";
 import { withoutIdle } from "./statements/claim.ts";

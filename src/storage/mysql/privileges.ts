@@ -1,5 +1,5 @@
 /** Finds the privileges that a relay lacks. The catalogue omits those that come from roles, so each one is tried. */
-import type { MissingRight, RelayNeeds } from "../contract/operations.ts";
+import type { MissingPrivilege, RelayNeeds } from "../contract/operations.ts";
 import { flag, text } from "../sql/columns.ts";
 import { errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
 import { OWN_DATABASE, ownTable } from "./own_database.ts";
@@ -40,9 +40,13 @@ const NEEDED_FOR_LIMITS: MysqlGrants = [
 ];
 
 /** Lists what a relay with these needs may not do. Ignores tables that do not exist. */
-export async function missingRights(session: MysqlSession, prefix: string, needs: RelayNeeds): Promise<MissingRight[]> {
+export async function missingPrivileges(
+  session: MysqlSession,
+  prefix: string,
+  needs: RelayNeeds,
+): Promise<MissingPrivilege[]> {
   const { database, user, readOnly } = await accountOf(session);
-  const missing: MissingRight[] = readOnly ? [{ ...readOnly, hides: false }] : [];
+  const missing: MissingPrivilege[] = readOnly ? [{ ...readOnly, hides: false }] : [];
   for (const [name, rights] of neededBy(needs)) {
     const table = prefix + name;
     const lacking: MysqlRight[] = [];
@@ -99,7 +103,7 @@ interface Account {
   readonly database: string;
   readonly user: string;
   /** Why the session cannot write at all, whatever its privileges. */
-  readonly readOnly: Pick<MissingRight, "what" | "remedy"> | undefined;
+  readonly readOnly: Pick<MissingPrivilege, "what" | "remedy"> | undefined;
 }
 
 async function accountOf(session: MysqlSession): Promise<Account> {

@@ -33,7 +33,6 @@ const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
   "readLimits",
   "writeLimits",
   "writeTargetLimits",
-  "hasPauses",
   "writeHeartbeat",
   "removeHeartbeat",
   "recentTargets",

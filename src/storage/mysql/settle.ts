@@ -11,7 +11,7 @@ import type { Instant } from "../../util/instant.ts";
 import type { Answer, Fence, FencedSettlement } from "../contract/settlement.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import { isForgotten, latestClaims } from "../sql/settle.ts";
-import type { Renewal } from "../contract/storage.ts";
+import type { Renewal } from "../contract/backend.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import type { MysqlSession } from "./session.ts";
 import { micros, raw, type SqlText } from "./escaped_sql.ts";

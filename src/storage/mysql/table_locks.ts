@@ -10,7 +10,7 @@ const LOCK_WAIT_TIMEOUT = 1205;
 
 /**
  * Lists the tables that cannot be written because of a metadata lock. Only administrators may list such locks, so each
- * table is tried. Any of them blocks `missingRights`, which explains writes.
+ * table is tried. Any of them blocks `missingPrivileges`, which explains writes.
  */
 export async function tableLocks(session: MysqlSession, prefix: string): Promise<TableLock[]> {
   for (const [index, first] of TABLE_NAMES.entries()) {

@@ -278,13 +278,13 @@ export class MysqlTransaction<Tx> implements StorageTransaction<Tx> {
     } catch (error) {
       tx.refuse(ended);
       // The rollback can fail, as after a deadlock. Work that may not have been undone must not commit.
-      await undo().catch(() => this.doom());
+      await undo().catch(() => this.markRollbackOnly());
       throw error;
     }
   }
 
   /** Marks this scope as rollback-only. */
-  async doom(): Promise<void> {
+  async markRollbackOnly(): Promise<void> {
     this.#isRollbackOnly = true;
     if (this.#transaction instanceof JoinedTransaction && !this.#outer) await this.#transaction.markRollbackOnly();
   }

@@ -1,7 +1,7 @@
 /** Chooses the statement and arguments for each kind of claim without ordering; the SQL is in `statements/claim.ts`. */
 import type { ClaimedDelivery } from "../contract/records.ts";
 import { isDeliveryId } from "../contract/keys.ts";
-import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../contract/backend.ts";
 import type { ClaimTargetsRequest } from "../contract/targets.ts";
 import type { Run } from "./drivers/client.ts";
 import { claimedDeliveries, type ClaimResult } from "./statements/fragments/claimed.ts";

@@ -1,5 +1,5 @@
 import { integer } from "../sql/columns.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { query, runOn, statement } from "./statements/statement.ts";
 import { asPostgres, type PostgresTransaction } from "./transaction.ts";

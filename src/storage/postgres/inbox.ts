@@ -12,7 +12,7 @@ import type {
 import type { Fence } from "../contract/settlement.ts";
 import { SqlInbox, withCopyId } from "../sql/inbox.ts";
 import { claimedMessageOf } from "../sql/message_columns.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Run, Statement } from "./drivers/client.ts";
 import { isSessionEnd } from "./drivers/errors.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -59,7 +59,7 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     return failure ? this.#connections.translateError("process a message", failure) as Error : undefined;
   }
 
-  hasSessionEnded(tx: StorageTransaction): boolean {
+  override hasSessionEnded(tx: StorageTransaction): boolean {
     return asPostgres(tx).tracker?.errors.some(isSessionEnd) ?? false;
   }
 
@@ -72,8 +72,8 @@ export class PostgresInbox extends SqlInbox implements StorageInbox {
     return await super.park(message, await this.#storable(parking, within), now, within);
   }
 
-  override async bury(message: KeptMessage, details: DeadMessageDetails, now?: Instant): Promise<boolean> {
-    return await super.bury(message, await this.#storable(details), now);
+  override async deadLetter(message: KeptMessage, details: DeadMessageDetails, now?: Instant): Promise<boolean> {
+    return await super.deadLetter(message, await this.#storable(details), now);
   }
 
   async claim({ exceptTopics = [], ...claim }: InboxClaim, now?: Instant): Promise<ClaimedMessage[]> {

@@ -23,13 +23,13 @@ export async function inspect(
   schema: string,
   migrations: readonly Migration[],
   now: Instant | undefined,
-): Promise<Omit<Inspection, "owing" | "announced">> {
+): Promise<Omit<Inspection, "owed" | "announced">> {
   const run: Run = (statement, parameters) =>
     connections.onWorkPool("inspect the database", statement, parameters, connections.longTimeoutMs);
   const [server] = await query(run, statements.currentTime, { now });
   const objects = await query(run, statements.schemaObjects, { schema });
   const heldSnapshots = await query(run, statements.heldSnapshots, { now });
-  const deadRows = await query(run, statements.deadRows, { schema });
+  const bloat = await query(run, statements.bloat, { schema });
   const withoutReplicaIdentity = await query(run, statements.withoutReplicaIdentity, { schema });
 
   const expected = expectedOf(migrations);
@@ -43,7 +43,7 @@ export async function inspect(
       .filter(({ table }) => expected.includes(`table ${table}`))
       .map(({ table, isPublished }) => ({ table: `${quoted(schema)}.${table}`, isPublished })),
     heldSnapshots,
-    deadRows,
+    bloat,
     notifyQueueUsage: server!.notifyQueueUsage,
   };
 }

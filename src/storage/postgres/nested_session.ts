@@ -1,6 +1,6 @@
 /** Finds the session of a nested transaction among those that wait for an enclosing transaction's locks. */
-import type { NestedSession } from "../connection/pool_identity.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { NestedSession } from "../contract/pool.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import { integer } from "../sql/columns.ts";
 import { blockedSessions } from "./exhausted_pool.ts";
 import { literal } from "./identifiers.ts";

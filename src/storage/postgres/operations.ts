@@ -3,7 +3,7 @@ import type { Instant } from "../../util/instant.ts";
 import type {
   DatabaseFault,
   Inspection,
-  MissingRight,
+  MissingPrivilege,
   Prunable,
   PruneRequest,
   RelayNeeds,
@@ -17,13 +17,13 @@ import { validIds } from "../contract/keys.ts";
 import type { StoredColumn } from "../sql/foreign_data.ts";
 import { SqlOperations } from "../sql/operations.ts";
 import { type Choice, pruneSettingsOf } from "../sql/prune.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import { channelOf, quoted } from "./identifiers.ts";
 import { inspect, receivesNotifications, storedColumns } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
-import { missingRights } from "./privileges.ts";
+import { missingPrivileges } from "./privileges.ts";
 import { addMissing } from "./reopen.ts";
 import { rowSecurity } from "./row_security.ts";
 import type { PostgresRunner } from "./runner.ts";
@@ -59,7 +59,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
     };
   }
 
-  async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
+  override async endedTransactions(joined: readonly StorageTransaction[]): Promise<StorageTransaction[]> {
     const transactionIds = joined.flatMap(({ id }) => id ?? []);
     const run: Run = (...args) => this.#connections.onRelayPool("find ended transactions", ...args);
     const ended = new Set(
@@ -152,22 +152,22 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   async inspect(now?: Instant): Promise<Inspection> {
     const facts = await inspect(this.#connections, this.#statements, this.#schema, migrationsOf(this.#schema), now);
     const isReadable = !facts.missing.some((part) => /^(table|column) (deliveries|events|receivers)\b/.test(part));
-    return { ...facts, ...isReadable ? await this.inspectReceivers() : { owing: [], announced: [] } };
+    return { ...facts, ...isReadable ? await this.inspectReceivers() : { owed: [], announced: [] } };
   }
 
-  async missingRights(needs: RelayNeeds): Promise<MissingRight[]> {
-    return await missingRights(this.#connections, this.#statements, this.#schema, needs);
+  async missingPrivileges(needs: RelayNeeds): Promise<MissingPrivilege[]> {
+    return await missingPrivileges(this.#connections, this.#statements, this.#schema, needs);
   }
 
-  async laggingSequences(workload: Workload): Promise<DatabaseFault[]> {
+  override async laggingSequences(workload: Workload): Promise<DatabaseFault[]> {
     return await laggingSequences(this.#connections, this.#statements, this.#schema, workload);
   }
 
-  async rowSecurity(workload: Workload): Promise<DatabaseFault[]> {
+  override async rowSecurity(workload: Workload): Promise<DatabaseFault[]> {
     return await rowSecurity(this.#connections, this.#statements, this.#schema, workload);
   }
 
-  async hears(withinMs: number): Promise<boolean | null> {
+  async receivesNotifications(withinMs: number): Promise<boolean | null> {
     return await receivesNotifications(this.#connections, this.#statements, channelOf(this.#schema), withinMs);
   }
 
@@ -184,7 +184,7 @@ export class PostgresOperations extends SqlOperations implements StorageOperatio
   }
 
   protected async deleteChosen(request: PruneRequest, { ids, part }: Choice, now?: Instant): Promise<Prunable> {
-    const { arm: rule, maxRows } = request;
+    const { rule, maxRows } = request;
     const settings = pruneSettingsOf(request, now);
     const { byIndexes, lockPrunable, prune, prunePart } = this.#statements;
     const what = "prune events";

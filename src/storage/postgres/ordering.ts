@@ -7,7 +7,7 @@ import type { ClaimedDelivery } from "../contract/records.ts";
 import { remainingAfter } from "../sql/claimed.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest } from "../contract/backend.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import type { Run } from "./drivers/client.ts";
 import { type ClaimedAndReports, type ClaimOrReport, splitReports } from "./statements/fragments/reports.ts";
@@ -118,7 +118,7 @@ export async function nextDueInOrder(
  */
 async function claimWithRetries<Arguments extends Leases & { readonly worker: string }, Progress>(
   run: Run,
-  { giveTurns, takeOverDeliveries }: Statements,
+  { createTurns, takeOverDeliveries }: Statements,
   statement: PostgresStatement<Arguments, ClaimOrReport<TurnReport<Progress>>>,
   argumentsAfter: (claimedSoFar: readonly ClaimedDelivery[]) => NoInfer<Arguments>,
 ): Promise<ClaimedAndReports<TurnReport<Progress>>> {
@@ -131,7 +131,7 @@ async function claimWithRetries<Arguments extends Leases & { readonly worker: st
     if (delayMs === undefined || reports.every(({ turn }) => turn === "had")) return { claimed, reports };
 
     const withoutCounter = reports.filter(({ turn }) => turn === "no counter").map(({ receiverKey }) => receiverKey);
-    if (withoutCounter.length > 0) await query(run, giveTurns, { receivers: withoutCounter });
+    if (withoutCounter.length > 0) await query(run, createTurns, { receivers: withoutCounter });
     else if (claimed.length > 0) return { claimed, reports };
     else await realSleep(delayMs);
   }

@@ -1,4 +1,4 @@
-import type { MissingRight, RelayNeeds, Workload } from "../contract/operations.ts";
+import type { MissingPrivilege, RelayNeeds, Workload } from "../contract/operations.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Grants } from "./roles.ts";
@@ -52,15 +52,15 @@ export function neededBy(workload: Workload): Grants {
 }
 
 /** Queries which of a relay's required privileges the current role lacks. */
-export async function missingRights(
+export async function missingPrivileges(
   connections: Connections<unknown>,
   statements: Statements,
   schema: string,
   needs: RelayNeeds,
-): Promise<MissingRight[]> {
+): Promise<MissingPrivilege[]> {
   const needed = neededBy(needs);
   const run: Run = (statement, parameters) => connections.onWorkPool("check privileges", statement, parameters);
-  const obstacles = await query(run, statements.missingRights, { schema, needed });
+  const obstacles = await query(run, statements.missingPrivileges, { schema, needed });
 
   // Restores the order of `needed`, which the join does not preserve. Obstacles that concern no table sort first.
   const order = needed.flatMap(([table, privileges]) => privileges.map((privilege) => `${privilege} ${table}`));
@@ -70,7 +70,7 @@ export async function missingRights(
 }
 
 /** Describes obstacles of one kind on one table, and says how to remove them. */
-function describe(obstacles: readonly Obstacle[]): MissingRight {
+function describe(obstacles: readonly Obstacle[]): MissingPrivilege {
   const { kind, table, quotedRole: role, quotedSchema: schema } = obstacles[0]!;
   const privileges = obstacles.map(({ privilege }) => privilege);
   switch (kind) {

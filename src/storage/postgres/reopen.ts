@@ -1,8 +1,7 @@
 /** Gives stored events deliveries, in the caller's transaction. `statements/reopen.ts` explains the locking. */
 import type { Instant } from "../../util/instant.ts";
 import type { AcceptedEvent } from "../contract/intake.ts";
-import type { NewDelivery } from "../contract/records.ts";
-import type { Reopened } from "../contract/storage.ts";
+import type { NewDelivery, Reopened } from "../contract/records.ts";
 import type { Run, Session } from "./drivers/client.ts";
 import { query, runOn } from "./statements/statement.ts";
 import type { Statements } from "./statements/statements.ts";

@@ -3,7 +3,7 @@ import { cancelTimer, type SharedTimer } from "../../util/shared_timer.ts";
 import { CommitUnanswered, IDLE_LIMIT_MS, NoAnswer } from "../connection/deadline.ts";
 import type { GuardState } from "../connection/guard.ts";
 import { variants } from "../sql/statement.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Connections } from "./connection/connections.ts";
 import { OpenSavepoints } from "./connection/open_savepoints.ts";
 import type { Statements } from "./statements/statements.ts";

@@ -1,6 +1,6 @@
 import { guard, type GuardState, scopeOf } from "../connection/guard.ts";
 import type { Fence } from "../contract/settlement.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import type { Begun, Joined, Parameter, Prepare, Statement } from "./drivers/client.ts";
 import { refuseForeignHelpers } from "./drivers/postgresjs/foreign_helpers.ts";
 import { isPostgresJsTransaction } from "./drivers/postgresjs/adapter.ts";
@@ -163,7 +163,7 @@ export class PostgresTransaction<Tx> implements StorageTransaction<Tx> {
    * Marks the transaction as rollback-only. A statement that fails aborts it, and the driver then rejects its COMMIT.
    * An ORM may take the server's answer to that COMMIT for a success, so there the COMMIT itself is made to fail.
    */
-  async doom(): Promise<void> {
+  async markRollbackOnly(): Promise<void> {
     const run = runOn(this.#joined, false);
     try {
       const mark = this.mark(false);

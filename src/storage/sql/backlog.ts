@@ -1,4 +1,4 @@
-import type { BackendBacklog } from "../contract/backlog.ts";
+import type { StorageBacklog } from "../contract/backlog.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import { integer, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
@@ -10,8 +10,8 @@ const WHAT = "read the backlog";
 /** How far `countClaimed` reads into a receiver's queue. Unordered deliveries are claimed from its front. */
 export const COUNTED_QUEUE_ROWS = 1000;
 
-/** Implements `BackendBacklog`. */
-export function backlogOn(runner: Runner): BackendBacklog {
+/** Implements `StorageBacklog`. */
+export function backlogOn(runner: Runner): StorageBacklog {
   const on = runner.on(WHAT);
   return {
     /** Counts each receiver's owed deliveries whose last attempt failed. */

@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import type { Instant } from "../../util/instant.ts";
 import type { ClaimedDelivery, EventRecord } from "../contract/records.ts";
 import type { Fence } from "../contract/settlement.ts";
-import type { Renewal } from "../contract/storage.ts";
+import type { Renewal } from "../contract/backend.ts";
 
 /** A claimed row. */
 export class ClaimedRow implements ClaimedDelivery {

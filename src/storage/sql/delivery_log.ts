@@ -1,12 +1,12 @@
 /** The reads with which operators search and count deliveries. `delivery_search.ts` builds their conditions. */
 import { dateOf } from "../../util/instant.ts";
 import type {
-  BackendDeliveryLog,
   DeliveryError,
   DeliverySearch,
   ListedDelivery,
   ListedStatus,
   StatusCount,
+  StorageDeliveryLog,
 } from "../contract/delivery_log.ts";
 import { byId } from "./claimed.ts";
 import { countIf, epochMs, flag, instant, integer, mapped, nullable, text } from "./columns.ts";
@@ -38,11 +38,11 @@ const ENDED = ["dead", "orphaned", "cancelled"] as const;
 const FIRST_ERROR_BATCH = 1000;
 
 /**
- * Implements `BackendDeliveryLog`.
+ * Implements `StorageDeliveryLog`.
  *
  * @param maxErrors how many errors to read at once
  */
-export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>): BackendDeliveryLog {
+export function deliveryLogOn(runner: Runner, maxErrors: () => Promise<number>): StorageDeliveryLog {
   const db = runner.dialect;
   // No index covers an event's key, so that search has to scan.
   const readerOf = (match: DeliverySearch): Reader =>

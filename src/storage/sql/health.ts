@@ -9,7 +9,7 @@ import { type Sql, sql } from "./template.ts";
 
 type Counts = Omit<HealthRecord, "receivers">;
 
-/** Implements `Storage.health`. Reads only owed, dead and orphaned rows. */
+/** Implements `Backend.health`. Reads only owed, dead and orphaned rows. */
 export async function readHealth(runner: Runner, now?: Instant): Promise<HealthRecord> {
   const db = runner.dialect;
   const reader = new Reader(runner, "read the health", "status");

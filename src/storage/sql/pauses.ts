@@ -1,6 +1,5 @@
 import type { Instant } from "../../util/instant.ts";
 import type { PauseRecord, PauseSnapshot, StoragePauses } from "../contract/pauses.ts";
-import { rejectionScope } from "../connection/errors.ts";
 import type { StorageTransaction } from "../contract/transaction.ts";
 import { epochMs, flag, integer, json, nullable, text } from "./columns.ts";
 import { Reader } from "./reader.ts";
@@ -12,26 +11,8 @@ type State = Omit<PauseRecord, "scope" | "name" | "version">;
 
 /** Implements `StoragePauses`. */
 export function pausesOn(runner: Runner): StoragePauses {
-  /** Whether the migration that adds pauses has run. Undefined until the first read. */
-  let hasTable: boolean | undefined;
   return {
-    async read(now, within, looksForUnrouted = false) {
-      // The table nearly always exists, so a new process tries it without asking. It must ask first in the caller's
-      // transaction, which reading a missing table would abort.
-      if (hasTable === undefined && within === undefined) {
-        try {
-          const snapshot = await readPauses(runner, now, undefined, looksForUnrouted);
-          hasTable = true;
-          return snapshot;
-        } catch (error) {
-          if (rejectionScope(error) !== "statement") throw error;
-        }
-      }
-      hasTable ||= (await runner.on("read the pauses", within).run("hasPauses", {})).length > 0;
-      if (hasTable) return await readPauses(runner, now, within, looksForUnrouted);
-      const nowMs = now === undefined ? Date.now() : Number(now / 1000n);
-      return { records: [], nowMs, ...looksForUnrouted && { hasUnrouted: false } };
-    },
+    read: (now, within, looksForUnrouted = false) => readPauses(runner, now, within, looksForUnrouted),
     async compareAndSet({ scope, name, version, ...state }) {
       const pause = { scope, name, expectedVersion: version, state: JSON.stringify(state) };
       return (await runner.on("change a pause").run("writePause", pause)).length > 0;

@@ -1,11 +1,11 @@
 /**
  * Chooses what one batch of a prune deletes.
  *
- * A prune makes a pass for each retention rule (`PruneArm`). Each batch scans the next `maxEvents` events of its rule,
+ * A prune makes a pass for each retention rule (`PruneRule`). Each batch scans the next `maxEvents` events of its rule,
  * and deletes at most `maxRows` rows, so that its transaction stays short. An event with 3 deliveries counts as 4 rows.
  * An event that alone exceeds `maxRows` loses its deliveries over several batches, and is deleted with the last.
  */
-import type { PruneArm, PruneCandidate, PruneRequest } from "../contract/operations.ts";
+import type { PruneCandidate, PruneRequest, PruneRule } from "../contract/operations.ts";
 import type { PruneSettings } from "./backend_queries/operations.ts";
 import type { Now } from "./backend_queries/query.ts";
 
@@ -38,7 +38,7 @@ export interface Choice {
 /** Selects, in order, as many candidates as fit in a batch. */
 export function choose(
   candidates: readonly PruneCandidate[],
-  { arm, maxRows, maxEvents, only, after }: Omit<PruneRequest, "retentionMs">,
+  { rule, maxRows, maxEvents, only, after }: Omit<PruneRequest, "retentionMs">,
 ): Choice {
   // A scan that found fewer than `maxEvents` has reached the end.
   const cursorAfter = (index: number): string | null =>
@@ -60,7 +60,7 @@ export function choose(
       return {
         ids: [id],
         part: maxRows,
-        next: arm === "own" ? "" : cursorBefore,
+        next: rule === "own" ? "" : cursorBefore,
         nextIfNoneDeleted: cursorAfter(index),
       };
     }
@@ -72,11 +72,11 @@ export function choose(
 
 /** The settings by which a batch finds events, and checks them again before it deletes them. */
 export function pruneSettingsOf(request: PruneRequest, now: Now): PruneSettings {
-  const { retentionMs, stopping, expiringReceivers, awaitedEvents } = request;
-  return { now, retentionMs, blockingReceivers: stopping, expiringReceivers, awaitedEvents };
+  const { retentionMs, blockingReceivers, expiringReceivers, awaitedEvents } = request;
+  return { now, retentionMs, blockingReceivers, expiringReceivers, awaitedEvents };
 }
 
 /** Builds one variant of a statement for each retention rule. */
-export function perRule<T>(build: (rule: PruneArm) => T): Record<PruneArm, T> {
+export function perRule<T>(build: (rule: PruneRule) => T): Record<PruneRule, T> {
   return { succeeded: build("succeeded"), settled: build("settled"), own: build("own"), ordinary: build("ordinary") };
 }

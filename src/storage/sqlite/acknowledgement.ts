@@ -11,7 +11,7 @@ import type { Answer, Fence, FencedSettlement, Settlement } from "../contract/se
 import { wasWritten } from "../sql/cancellation.ts";
 import { delayStartOf, isForgotten, needsFreshTimestamp } from "../sql/settle.ts";
 import { mayBeOutage } from "../connection/errors.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../contract/storage.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../contract/backend.ts";
 import type { Database, OwnTransaction } from "./connection/database.ts";
 import type { Statement } from "./drivers/client.ts";
 import { isConstraint, isExpired } from "./drivers/errors.ts";

@@ -7,7 +7,7 @@
 import type { Instant } from "../../util/instant.ts";
 import { JSON_DELIVERIES, oneEvent } from "../sql/one_event.ts";
 import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/storage.ts";
+import type { Appended } from "../contract/backend.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import { isBusy, messageOf } from "./drivers/errors.ts";
 import { deliveryArguments } from "./statements/append_one.ts";
@@ -39,7 +39,7 @@ async function insertOrUndo(
   } catch (error) {
     // Only the first insert waits for the lock, so nothing was written if that was busy.
     if (inserts.length > 1 && tx.isOpen && !isBusy(error)) {
-      await deleteIfWritten(sql, tx, events).catch(() => tx.doom());
+      await deleteIfWritten(sql, tx, events).catch(() => tx.markRollbackOnly());
     }
     throw error;
   }
@@ -62,7 +62,7 @@ export function appendSync(
       if (tx.isOpen) tx.runSync(deletesOf(sql, events.map(({ id }) => id)));
     } catch {
       // The driver rolls back before this call returns its promise.
-      tx.doom().catch(() => {});
+      tx.markRollbackOnly().catch(() => {});
     }
     throw error;
   }

@@ -2,7 +2,7 @@
 import type { ClaimedDelivery } from "../contract/records.ts";
 import { remainingAfter } from "../sql/claimed.ts";
 import { isDeliveryId } from "../contract/keys.ts";
-import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest, ClaimRequest, TakeRequest } from "../contract/backend.ts";
 import type { ClaimTargetsRequest, TargetQuota } from "../contract/targets.ts";
 import { claimInRounds, type Leasing } from "./claim_rounds.ts";
 import type { Database } from "./connection/database.ts";

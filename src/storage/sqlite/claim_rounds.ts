@@ -1,7 +1,7 @@
 /** The loop that every claim runs: search for candidates without a lock, then lease them under the write lock. */
 import type { ClaimedDelivery } from "../contract/records.ts";
 import type { Now } from "../sql/backend_queries/query.ts";
-import type { ClaimedReceiver } from "../contract/storage.ts";
+import type { ClaimedReceiver } from "../contract/backend.ts";
 import type { Database } from "./connection/database.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import { type Candidate, claimedDeliveries, type LeasedDelivery } from "./statements/fragments/claimed.ts";

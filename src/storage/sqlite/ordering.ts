@@ -5,7 +5,7 @@ import { remainingAfter } from "../sql/claimed.ts";
 import { isDeliveryId } from "../contract/keys.ts";
 import type { Now } from "../sql/backend_queries/query.ts";
 import { nextOrderKeys } from "../sql/targets.ts";
-import type { ClaimOnlyRequest } from "../contract/storage.ts";
+import type { ClaimOnlyRequest } from "../contract/backend.ts";
 import type { ClaimedTargets, ClaimTargetsRequest } from "../contract/targets.ts";
 import { quotasAfter, withinBytes } from "./claim.ts";
 import { claimInRounds, type Found, type Leasing } from "./claim_rounds.ts";

@@ -1,7 +1,7 @@
 import { failureCauseOf } from "../../util/failure_policy.ts";
 import { type ForeignSavepoints, guard, type GuardState } from "../connection/guard.ts";
 import type { Fence } from "../contract/settlement.ts";
-import type { StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "../contract/transaction.ts";
 import { failureOf } from "./drivers/errors.ts";
 import type { OpenTransaction, Row, Statement } from "./drivers/client.ts";
 
@@ -163,7 +163,7 @@ export class SqliteTransaction<Tx> implements StorageTransaction<Tx> {
   }
 
   /** Marks this scope as rollback-only. Our own scopes roll back when they end, and a joined transaction at once. */
-  async doom(): Promise<void> {
+  async markRollbackOnly(): Promise<void> {
     this.#isRollbackOnly = true;
     const { open, isForeign } = this.#root;
     if (!isForeign || this.#outer) return;

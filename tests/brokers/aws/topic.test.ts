@@ -20,7 +20,7 @@ import {
 } from "../../../mod.ts";
 import { snsBroker, sqsBroker } from "../../../src/brokers/aws/mod.ts";
 import type { Broker, OutgoingMessage } from "../../../src/messaging/broker.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { startMoto } from "../../support/moto.ts";
@@ -241,7 +241,7 @@ describe("publishing to SNS and SQS", { skip }, () => {
     await outbox.transaction((tx) => fireAll(tx, [Changed({ key: "a", n: 1 })]));
     await deliverPending(outbox);
     assert.match(logs.lines("warning", "publishing").join(), /"order.changed".*permissions \(QueueDoesNotExist/);
-    assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ attempts }) => attempts), [0]);
+    assert.deepEqual((await backendOf(outbox.storage).findDeliveries({})).map(({ attempts }) => attempts), [0]);
   });
 });
 
@@ -474,7 +474,7 @@ describe("consuming from SQS", { skip }, () => {
   it("an old release that shares a queue parks the messages of a new release's topic", async () => {
     await using place = new AwsFixture(moto.url);
     const topicArn = await place.topic("events");
-    const storage = libsqlStorage(createClient({ url: ":memory:" }));
+    const storage = backendOf(libsqlStorage(createClient({ url: ":memory:" })));
     await using _ = { [Symbol.asyncDispose]: () => storage.close() };
     const id = crypto.randomUUID();
     const refunds: number[] = [];
@@ -503,9 +503,9 @@ describe("consuming from SQS", { skip }, () => {
     );
     const counts = await runUntil(older, async () => (await storage.inbox.health())[0]?.parked === 1);
     assert.equal(counts.ignored, 0);
-    const [parked] = await completeStorage(storage).inbox.find("billing", [id]);
+    const [parked] = await backendOf(storage).inbox.find("billing", [id]);
     // Skips the wait for another release.
-    await completeStorage(storage).messageOrder.reschedule(parked!, null);
+    await backendOf(storage).messageOrder.reschedule(parked!, null);
     await runUntil(newer, () => refunds.length > 0);
     assert.deepEqual(refunds, [7]);
   });

@@ -23,6 +23,7 @@ import { startRelay } from "../../support/relay.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Replaces the timeouts of the adapters once they have started: a timeout at startup is fatal. */
 export const TIMEOUT_MS = 1_500;
@@ -197,7 +198,7 @@ async function startApplication({ broker, subscription }: Clients, onHandled: (n
   }
   const relay = await startRelay(outbox);
   const health = patientHealthApp(outbox);
-  const rows = () => outbox.storage.findDeliveries({});
+  const rows = () => backendOf(outbox.storage).findDeliveries({});
   return {
     confirmed,
     fire: (...numbers: number[]) =>

@@ -6,12 +6,14 @@ import { range } from "../../suite/storage/samples.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { startPgbouncer } from "../../support/pgbouncer.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
 type Settings = { readonly prepare?: boolean };
 
-const open = (url: string, settings: Settings) => postgresStorage((options) => newBunSql(url, options), settings);
+const open = (url: string, settings: Settings) =>
+  backendOf(postgresStorage((options) => newBunSql(url, options), settings));
 
 /** What the application's first transactions make of a string as `jsonb`: Bun keeps it a string only if it prepares. */
 async function firstWrites(

@@ -4,6 +4,7 @@ import { type PostgresClientOptions, postgresStorage } from "../../../src/storag
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { startPgbouncer } from "../../support/pgbouncer.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -19,7 +20,8 @@ describe(`concurrent statements behind PgBouncer, Postgres ${version}`, () => {
     it(`complete when startup options are rejected: ${driver}`, async () => {
       await using pooler = await startPgbouncer(url);
       await using place = await freshSchema(url);
-      const open = () => postgresStorage<unknown>(connect(pooler.url), { schema: place.schema, prepare: false });
+      const open = () =>
+        backendOf(postgresStorage<unknown>(connect(pooler.url), { schema: place.schema, prepare: false }));
       const migrating = open();
       await migrating.migrate();
       await migrating.close();
@@ -40,7 +42,7 @@ describe(`concurrent statements behind PgBouncer, Postgres ${version}`, () => {
         await using place = await freshSchema(url);
         const client = connect(pooler.url)({ max: 2 });
         const source = isShared ? client : connect(pooler.url);
-        const storage = postgresStorage<unknown>(source, { schema: place.schema, prepare: false });
+        const storage = backendOf(postgresStorage<unknown>(source, { schema: place.schema, prepare: false }));
         try {
           await storage.migrate();
           for (let time = 0; time < 100; time++) {

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { Pool } from "pg";
 import { createOutbox, event, fireAll, receiver, replayEvents } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { hostileTexts } from "../../suite/storage/samples.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
@@ -18,13 +18,15 @@ const { version, url } = postgresUrls().at(-1)!;
 const Placed = event<{ text: string }>("pooler.placed");
 
 /** Connects through the pooler, returning the storage and its cleanup. */
-type Way = (url: string, schema: string) => { storage: Storage; close(): Promise<unknown> };
+type Way = (url: string, schema: string) => { storage: Backend; close(): Promise<unknown> };
 
 const byFactory = (version: PostgresJsVersion): Way => (url, schema) => ({
-  storage: postgresStorage((options) => postgresJsVersions[version](url, { ...options, onnotice: () => {} }), {
-    schema,
-    prepare: false,
-  }),
+  storage: backendOf(
+    postgresStorage((options) => postgresJsVersions[version](url, { ...options, onnotice: () => {} }), {
+      schema,
+      prepare: false,
+    }),
+  ),
   close: () => Promise.resolve(),
 });
 
@@ -37,7 +39,7 @@ const ways: Record<string, Way> = {
   "a factory of postgres.js 3": byFactory("postgres.js 3"),
   "a factory of postgres.js 4": byFactory("postgres.js 4"),
   "a factory of pg": (url, schema) => ({
-    storage: postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
+    storage: backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })),
     close: () => Promise.resolve(),
   }),
   "a client of postgres.js 3 with prepare: false": byClient("postgres.js 3"),
@@ -50,7 +52,7 @@ const ways: Record<string, Way> = {
 
 if ("Bun" in globalThis) {
   ways["a factory of Bun.sql"] = (url, schema) => ({
-    storage: postgresStorage((options) => newBunSql(url, options), { schema, prepare: false }),
+    storage: backendOf(postgresStorage((options) => newBunSql(url, options), { schema, prepare: false })),
     close: () => Promise.resolve(),
   });
 }

@@ -7,6 +7,7 @@ import { range } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { startPgbouncer } from "../../support/pgbouncer.ts";
 import { type OpenStorage, postgresSetups } from "../../support/postgres_setups.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -84,7 +85,7 @@ describe(`prepare: true behind a full PgBouncer in session mode, Postgres ${vers
   it("prepares, and says why the start was late", async () => {
     await using pooler = await startPgbouncer(url, undefined, { pool_mode: "session", default_pool_size: 4 });
     await using place = await freshSchema(url);
-    const storage = postgresStorage(pooler.url, { schema: place.schema, prepare: true, maxConnections: 4 });
+    const storage = backendOf(postgresStorage(pooler.url, { schema: place.schema, prepare: true, maxConnections: 4 }));
     await storage.migrate();
     const look = receiver(
       Placed,

@@ -16,6 +16,7 @@ import { assertWaitsForRepair } from "../waiting.ts";
 import { fullRedisSuite, GROUP, openPrivateRedis, type PrivateRedis, STREAM } from "./full_suite.ts";
 import { REDIS, startRedis } from "./server.ts";
 import { trimSuite } from "./trim_suite.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 interface BunRedisClient {
   send(command: string, args: string[]): Promise<unknown>;
@@ -83,7 +84,10 @@ it("a relay with a lowered maxLength resumes every topic, although only one has 
   await using _relay = await startRelay(outbox);
   await waitFor(async () => (await outboxHealth(outbox)).owed === 0, { what: "the events to be published" });
   assert.ok(await client.xlen("facts:order.shipped") >= 2);
-  assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ status }) => status), Array(3).fill("succeeded"));
+  assert.deepEqual(
+    (await backendOf(outbox.storage).findDeliveries({})).map(({ status }) => status),
+    Array(3).fill("succeeded"),
+  );
 });
 
 it("a full Redis does not make a publisher trim a topic that it declares but only another service fires", async () => {

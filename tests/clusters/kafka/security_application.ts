@@ -7,6 +7,7 @@ import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { startRelay } from "../../support/relay.ts";
 import { takeTime } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 export const OrderPlaced = event<number>("order.placed");
 export const OrderShipped = event<number>("order.shipped");
@@ -29,7 +30,7 @@ export async function startShop(broker: KafkaBroker) {
       outbox.transaction(async (tx) => {
         for (const one of events) await fire(tx, one);
       }),
-    deliveries: () => outbox.storage.findDeliveries({}),
+    deliveries: () => backendOf(outbox.storage).findDeliveries({}),
     async [Symbol.asyncDispose]() {
       await relay.stop();
       await broker.close();

@@ -30,7 +30,7 @@ import {
 import { coreOf } from "../../../src/core.ts";
 import { Preview } from "../../../src/operations/shared/preview.ts";
 import { PING_TIMEOUT_MS } from "../../../src/storage/connection/deadline.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { passDeadlines, StoppedClock } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -196,7 +196,7 @@ describe("an answer of already done", () => {
   it("is not confirmed by another server than the one that has the original", async () => {
     const { storage } = await primary.open();
     await using _storage = storage;
-    await assert.rejects(completeStorage(storage).standby.confirm("confirm", { server: "the old primary" }), {
+    await assert.rejects(backendOf(storage).standby.confirm("confirm", { server: "the old primary" }), {
       name: "DatabaseUnreachable",
       message: /expected after a failover/,
     });

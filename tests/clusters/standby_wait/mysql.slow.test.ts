@@ -25,6 +25,7 @@ import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { Booked, messageOf, Placed, untilWarned } from "./application.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit stays invisible", async () => {
   const logs = await recordLogs();
@@ -39,7 +40,7 @@ it("on MySQL, a missing semi-synchronous replica is named, and an overdue commit
     await fire(ctx, Booked(order));
     await setWaiting("on");
   });
-  const storage = mysqlStorage((options) => createPool({ uri: server.url, ...options }));
+  const storage = backendOf(mysqlStorage((options) => createPool({ uri: server.url, ...options })));
   await using outbox = createOutbox({
     storage,
     receivers: [book, receiver(Booked, "charge", () => void calls.push("charge"))],

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres from "postgres";
 import { consumer, createOutbox, deliverPending, fire, handle, receiver } from "../../../mod.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { ManualTimeout, passDeadlines } from "../../support/manual_time.ts";
@@ -72,7 +72,7 @@ describe("on a server with a synchronous standby", () => {
     const delivering = deliverPending(outbox, { limit: 1 });
     await waitFor(() => primary.count(BLOCKED), { what: "the statement" });
     await primary.loseStandby();
-    await waitFor(() => completeStorage(storage).standby.isWaiting(), { what: "the storage to notice" });
+    await waitFor(() => backendOf(storage).standby.isWaiting(), { what: "the storage to notice" });
 
     timeout.expire();
     await waitFor(async () => await primary.count(BLOCKED) === 0, { what: "the statement to be cancelled" });
@@ -90,7 +90,7 @@ describe("on a server with a synchronous standby", () => {
     const book = handle(Placed, async () => {
       if (calls++ > 0) return;
       await primary.loseStandby();
-      await waitFor(() => completeStorage(storage).standby.isWaiting(), { what: "the storage to notice" });
+      await waitFor(() => backendOf(storage).standby.isWaiting(), { what: "the storage to notice" });
       await timeout.hang();
     });
     const billing = consumer("billing", {

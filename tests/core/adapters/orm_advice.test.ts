@@ -6,6 +6,7 @@ import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
 import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("an undefined client is traced to a Drizzle without db.$client", () => {
   for (const make of [postgresStorage, mysqlStorage, libsqlStorage, queuedClient]) {
@@ -20,9 +21,9 @@ it("an undefined client is traced to a Drizzle without db.$client", () => {
 });
 
 it("an unknown transaction is refused with the ORMs that the database supports", async () => {
-  const postgres = postgresStorage("postgres://127.0.0.1:1/shop");
-  const mysql = mysqlStorage(() => assert.fail("Joining opens no pool"));
-  const sqlite = sqliteStorage(() => new DatabaseSync(":memory:"));
+  const postgres = backendOf(postgresStorage("postgres://127.0.0.1:1/shop"));
+  const mysql = backendOf(mysqlStorage(() => assert.fail("Joining opens no pool")));
+  const sqlite = backendOf(sqliteStorage(() => new DatabaseSync(":memory:")));
   await using cleanup = new AsyncDisposableStack();
   for (const storage of [postgres, mysql, sqlite]) cleanup.defer(() => storage.close());
   assert.throws(() => postgres.join({}), /\(Drizzle, Kysely, Prisma, Knex or TypeORM\).* pass trx\.knexClient/);

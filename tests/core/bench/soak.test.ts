@@ -12,7 +12,7 @@ const STEADY: Sample = {
   latencyP99Ms: 4,
   relayMegabytes: 100,
   heapMegabytes: 25,
-  deadRows: 900,
+  bloat: 900,
   tableMegabytes: 20,
 };
 
@@ -39,7 +39,7 @@ describe("the soak benchmark", () => {
       missed(soak(phase(), phase({ latencyP99Ms: 40 })))[0]!,
       /^held: p99 latency .* 4 ms.* 40 at the end/,
     );
-    assert.match(missed(soak(phase(), phase({ deadRows: 90_000 })))[0]!, /^900 to 90000 dead rows/);
+    assert.match(missed(soak(phase(), phase({ bloat: 90_000 })))[0]!, /^900 to 90000 dead rows/);
     assert.match(
       missed(soak(phase(), phase(), [{ ...STEADY, tableMegabytes: 90 }]))[0]!,
       /^20 to 90 MB of tables, .* after the reindex/,

@@ -5,6 +5,7 @@ import { isDeliveryId } from "../../../src/storage/contract/keys.ts";
 import { isEventId } from "../../../src/util/uuid.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { shop } from "../../support/cli/shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const [A, B] = ["01a22e0f-c2bc-70e3-9418-265663f1fc46", "01a22e0f-c2bc-70e3-9418-265663f1fc47"];
 const deliveries = (text: string) => parseIdList(text, { expected: "digits", is: isDeliveryId });
@@ -41,7 +42,7 @@ describe("an id list", () => {
       assert.match((await cancel(text)).stderr, /line 1 .* one number or several/);
     }
     await cancel("101 102\n");
-    const rows = await given.outbox.storage.findDeliveries({});
+    const rows = await backendOf(given.outbox.storage).findDeliveries({});
     assert.deepEqual(rows.filter(({ status }) => status === "cancelled").map(({ id }) => id), ["101", "102"]);
   });
 

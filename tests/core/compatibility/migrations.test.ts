@@ -7,6 +7,7 @@ import postgres from "postgres";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { mysqlStorage } from "@owed/outbox/mysql";
 import { postgresStorage } from "@owed/outbox/postgres";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Version, name and SHA-256 of the SQL. Append a line to pin a new migration; never change a line. */
 const PINNED = {
@@ -60,7 +61,7 @@ describe("pinned migrations", () => {
   for (const backend of ["postgres", "mysql", "libsql"] as const) {
     it(`keep their text on ${backend}`, () => {
       const pinned = PINNED[backend];
-      const current = storages[backend].migrations.map(({ version, name, sql }) =>
+      const current = backendOf(backendOf(backendOf(storages[backend]))).migrations.map(({ version, name, sql }) =>
         `${version} ${name} ${createHash("sha256").update(sql).digest("hex")}`
       );
       for (const line of current.slice(pinned.length)) console.log(`Add to PINNED.${backend}: "${line}",`);

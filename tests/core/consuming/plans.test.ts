@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import { aMessage } from "../../suite/storage/samples.ts";
 import { libsqlPlansOf, type StorageCall } from "../../support/sent_statements.ts";
@@ -18,7 +18,7 @@ function callsOn(fence: Fence): Record<string, [call: StorageCall, index: RegExp
     nextDue: [({ inbox }) => inbox.nextDue("billing"), /INDEX owed_inbox_owed \(consumer=\? AND available_at</],
     prune: [({ inbox }) => inbox.prune("billing", 1, 10), /INDEX owed_inbox_completed \(consumer=\? AND completed_at/],
     outrank: [
-      (storage) => storage.transaction((tx) => storage.inbox.outrank(tx, aMessage("1"))),
+      (storage) => storage.transaction((tx) => storage.inbox.markStale(tx, aMessage("1"))),
       /INDEX sqlite_autoindex_owed_inbox/,
     ],
     gaps: [({ inbox }) => inbox.gaps({ limit: 10 }), /INDEX owed_inbox_owed/],
@@ -57,7 +57,7 @@ describe("an inbox on libSQL", () => {
       select 'billing', n, 'blocked', 1, 1, 1, 5, 'parked' from n`);
     const calls: StorageCall[] = [
       (storage) => storage.transaction((tx) => storage.inbox.begin(tx, { ...aMessage("new"), key: "free" }, 1_000)),
-      (storage) => completeStorage(storage).messageOrder.first({ consumer: "billing", key: "free" }),
+      (storage) => backendOf(storage).messageOrder.first({ consumer: "billing", key: "free" }),
     ];
     for (const statistics of ["select 'none'", "analyze"]) {
       await client.execute(statistics);

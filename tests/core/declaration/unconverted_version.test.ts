@@ -6,7 +6,6 @@ import {
   type AnyEventDefinition,
   consumer,
   createOutbox,
-  drainOutbox,
   event,
   fire,
   handle,
@@ -17,8 +16,10 @@ import {
   requeueDead,
   showMessage,
 } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const ADVICE = /has version 2, and version 3 is declared without an upgrade; add one/;
 
@@ -43,7 +44,7 @@ describe("an older payload that nothing converts or validates", () => {
       const release = await fired(receiverOf);
       await using mistaken = release();
       assert.deepEqual(await drainOutbox(mistaken), { dead: 1 });
-      assert.match((await mistaken.storage.findDeliveries({}))[0]!.lastError!, ADVICE);
+      assert.match((await backendOf(mistaken.storage).findDeliveries({}))[0]!.lastError!, ADVICE);
       await using fixed = release({ upgrade: (old: unknown) => old });
       await requeueDead(fixed);
       assert.deepEqual(await drainOutbox(fixed), { succeeded: 1 });

@@ -1,8 +1,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { inspect } from "node:util";
-import { consumer, drainOutbox, fire, handle, PermanentFailure, receiveMessage, receiver } from "../../../mod.ts";
-import type { DeliveryContext, Outbox } from "../../../mod.ts";
+import {
+  consumer,
+  type DeliveryContext,
+  fire,
+  handle,
+  type Outbox,
+  PermanentFailure,
+  receiveMessage,
+  receiver,
+} from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { fired, messageOf, opened, order, OrderPlaced } from "../testing/given.ts";
 
 it("the methods of every context and transaction can be destructured", async () => {

@@ -1,5 +1,5 @@
 import { ConsumerList } from "../../../src/declaration/consumer_list.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { DatabaseCheck } from "../../../src/storage/connection/database_check.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { type Core, needsOf } from "../../../src/core.ts";
@@ -13,17 +13,16 @@ import { AttemptTimeouts } from "../../../src/delivery/executor/attempt_timeouts
 import { DurableContext } from "../../../src/delivery/executor/context.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import { Observers } from "../../../src/util/observers.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { Liveness } from "../../../src/util/liveness.ts";
 import { WriteOutage } from "../../../src/util/write_outage.ts";
 import { WriteProbe } from "../../../src/delivery/attempt/write_probe.ts";
 import { RequestWatch } from "../../../src/storage/connection/own_requests.ts";
 
 /** A core for unit tests, with only the given storage methods. */
-export function coreOf(storage: Partial<Storage>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
+export function coreOf(storage: Partial<Backend>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
   const reserve = receiver(event("orders.placed"), "stock.reserve", () => {}, options);
   const source = {
-    storage: completeStorage({ name: "fake", ...storage } as Storage),
+    storage: backendOf({ name: "fake", ...storage } as Backend),
     registry: buildRegistry([reserve], []),
     settings: resolveSettings(settings),
     clock: systemClock,

@@ -6,7 +6,7 @@ import { receiver } from "../../../src/declaration/receiver.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import { lanesOf, receiversOf, requireLane } from "../../../src/delivery/lanes.ts";
 import { Suspensions } from "../../../src/delivery/breaker/suspensions.ts";
-import type { ClaimRequest } from "../../../src/storage/contract/storage.ts";
+import type { ClaimRequest } from "../../../src/storage/contract/backend.ts";
 import { claimed, coreOf } from "./given.ts";
 import { DeliveryPipeline } from "../../../src/delivery/pipeline.ts";
 

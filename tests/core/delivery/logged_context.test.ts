@@ -2,17 +2,8 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { format, inspect } from "node:util";
 import { createClient } from "@libsql/client";
-import {
-  attributed,
-  consumer,
-  drainOutbox,
-  event,
-  fire,
-  handle,
-  publish,
-  receiveMessage,
-  receiver,
-} from "../../../mod.ts";
+import { attributed, consumer, event, fire, handle, publish, receiveMessage, receiver } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker, testOutbox } from "../../../src/testing/mod.ts";
 

@@ -13,6 +13,7 @@ import { examples } from "../../support/doc_examples.ts";
 import { writeModule } from "../../support/doc_module.ts";
 import { readText } from "../../support/source_files.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const GUIDE = "docs/messaging/consuming.md";
 const DAY_MICROS = 86_400_000_000;
@@ -114,7 +115,9 @@ describe("a cancellation that overtakes its order", () => {
     assert.deepEqual(await retryParked(shipping, { limit: 1 }), ["parked"]);
     await database.passDays(2);
     assert.deepEqual(await retryParked(shipping, { limit: 1 }), ["dead"]);
-    assert.deepEqual((await database.storage.inbox.dead({ limit: 10 })).map(({ reason }) => reason), ["givenUp"]);
+    assert.deepEqual((await backendOf(database.storage).inbox.dead({ limit: 10 })).map(({ reason }) => reason), [
+      "givenUp",
+    ]);
   });
 });
 

@@ -10,6 +10,7 @@ import { orderPage } from "../../../examples/shop/pages.ts";
 import { subscribe } from "../../../examples/shop/partners.ts";
 import { createTables } from "../../../examples/shop/schema.ts";
 import { drawn } from "../../suite/outbox/clocked.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const order = { orderId: "1", customer: "ada@example.com", sku: "lamp", quantity: 1, cents: 4900 };
 const partner = "https://partner.example/orders";
@@ -46,14 +47,14 @@ it("the order page reflects the delivery status: processing, confirmed, or held 
 it("the order page does not mistake a database error for a slow relay", async () => {
   await using outbox = await open();
   const eventId = await place(outbox);
-  outbox.storage.findDeliveries = () => Promise.reject(new Error("the database is gone"));
+  backendOf(outbox.storage).findDeliveries = () => Promise.reject(new Error("the database is gone"));
   await assert.rejects(orderPage(outbox, "1", eventId), /the database is gone/);
 });
 
 it("the page of an imported order does not wait", async () => {
   await using outbox = await open();
   await importOrders(outbox, [order], "import");
-  const [{ id } = assert.fail()] = await outbox.storage.findEvents({});
+  const [{ id } = assert.fail()] = await backendOf(outbox.storage).findEvents({});
   assert.equal((await orderPage(outbox, "1", id)).state, "confirmed");
 });
 
@@ -74,7 +75,7 @@ for (
     const eventId = await place(outbox);
     // Jitter could otherwise make the retry due at once.
     await drawn(0.999, () => deliverPending(outbox, { limit: 10 }));
-    const rows = await outbox.storage.findDeliveries({ eventId });
+    const rows = await backendOf(outbox.storage).findDeliveries({ eventId });
     const row = rows.find(({ target }) => target === partner);
     assert.deepEqual([row?.status, row?.attempts], ["failed", 1]);
     assert.match(String(row?.lastError), error);

@@ -4,21 +4,22 @@ import {
   createOutbox,
   deliverPending,
   type DeliveryContext,
-  drainOutbox,
   fire,
   fireAll,
   type Outbox,
   receiver,
 } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { fireSync, sqliteStorage } from "../../../src/sqlite.ts";
 import { upTo } from "../../suite/outbox/given.ts";
 import { builtinDrivers } from "../../suite/storage/open_builtin_sqlite.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { turn, waitFor } from "../../support/wait_for.ts";
 import { assertRollsBack, CYCLE, onCommit, open, Ping, ping, Pong, recordLogsOf } from "./cycles.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 async function owed({ storage }: Outbox): Promise<number> {
-  return (await storage.findDeliveries({})).filter(({ status }) => status === "pending").length;
+  return (await backendOf(storage).findDeliveries({})).filter(({ status }) => status === "pending").length;
 }
 
 describe("a cycle of receivers", () => {

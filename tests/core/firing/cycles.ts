@@ -12,6 +12,7 @@ import {
 } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { type Logs, recordLogs } from "../../suite/outbox/logs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 export const Ping = event<{ depth: number }>("ping");
 export const Pong = event<{ depth: number }>("pong");
@@ -30,7 +31,7 @@ export function open(receivers: Receiver[], settings: CreateOutboxOptions["setti
  * leave the process stalled for a second, and a migration then warns.
  */
 export async function recordLogsOf({ storage }: Outbox): Promise<Logs> {
-  await storage.pendingMigrations();
+  await backendOf(storage).pendingMigrations();
   return await recordLogs();
 }
 
@@ -38,5 +39,5 @@ export async function recordLogsOf({ storage }: Outbox): Promise<Logs> {
 export async function assertRollsBack(echo: (ctx: DeliveryContext) => unknown): Promise<void> {
   await using outbox = open([receiver(Ping, "echo", (_, ctx) => echo(ctx), { mode: "inline" })]);
   await assert.rejects(fire(outbox, ping), { name: "RangeError", message: CYCLE });
-  assert.deepEqual(await outbox.storage.findEvents({}), []);
+  assert.deepEqual(await backendOf(outbox.storage).findEvents({}), []);
 }

@@ -19,6 +19,7 @@ import {
 } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { drainOutbox, inProcessBroker, testOutbox } from "../../../src/testing/mod.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const user = z.object({ id: z.int() });
 const Created = event("user.created", { schema: user });
@@ -27,7 +28,7 @@ const CLEAN = '{"id":1}';
 const format = "cloudevents-binary";
 
 const memory = () => createClient({ url: ":memory:" });
-const storedIn = async ({ storage }: Outbox) => (await storage.findEvents({})).map(({ payload }) => payload);
+const storedIn = async ({ storage }: Outbox) => (await backendOf(storage).findEvents({})).map(({ payload }) => payload);
 const sentTo = ({ published }: ReturnType<typeof inProcessBroker>) =>
   published.map(({ body }) => new TextDecoder().decode(body));
 

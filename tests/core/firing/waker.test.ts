@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Waker } from "../../../src/firing/waker.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { VirtualTime } from "../../support/virtual_time.ts";
 
 function given(time: VirtualTime, intervalMs = 100, answer = () => Promise.resolve()) {
   const sent: number[] = [];
-  const storage = { wake: () => (sent.push(time.now), answer()) } as unknown as Storage;
+  const storage = { wake: () => (sent.push(time.now), answer()) } as unknown as Backend;
   const unsent = new Set<Promise<void>>();
   return { sent, unsent, waker: new Waker(storage, intervalMs, unsent) };
 }

@@ -57,8 +57,8 @@ describe("upkeep", () => {
       let now = 0;
       const swept: number[] = [];
       const operations = {
-        prune: ({ arm }) => {
-          if (arm === "succeeded") swept.push(now / 1000);
+        prune: ({ rule }) => {
+          if (rule === "succeeded") swept.push(now / 1000);
           return fails ? Promise.reject(new Error("down")) : Promise.resolve({ events: 0, deliveries: 0, next: null });
         },
       } as Partial<StorageOperations> as StorageOperations;

@@ -11,14 +11,14 @@ const well: Inspection = {
   missing: [],
   invalidIndexes: [],
   heldSnapshots: [],
-  deadRows: [],
+  bloat: [],
   notifyQueueUsage: 0,
-  owing: [],
+  owed: [],
   announced: [],
 };
 
 function idsOf(changed: Partial<Inspection>, learnt: Partial<Parameters<typeof databaseFindings>[1]> = {}): string[] {
-  return databaseFindings({ ...well, ...changed }, { hears: true, ...learnt }).map(({ id }) => id);
+  return databaseFindings({ ...well, ...changed }, { receivesNotifications: true, ...learnt }).map(({ id }) => id);
 }
 
 it("each finding has a section in the reference", () => {
@@ -32,12 +32,15 @@ it("each finding has a section in the reference", () => {
 describe("database checks", () => {
   it("report nothing when healthy or not applicable", () => {
     assert.deepEqual(idsOf({}), []);
-    assert.deepEqual(idsOf({ heldSnapshots: null, deadRows: null, notifyQueueUsage: null }, { hears: null }), []);
+    assert.deepEqual(
+      idsOf({ heldSnapshots: null, bloat: null, notifyQueueUsage: null }, { receivesNotifications: null }),
+      [],
+    );
   });
 
   it("report each missing or invalid object as an error", () => {
     const findings = databaseFindings({ ...well, missing: ["column a.b", "index c"], invalidIndexes: ["d"] }, {
-      hears: true,
+      receivesNotifications: true,
     });
     assert.deepEqual(findings.map(({ id, level }) => `${id} ${level}`), ["S001 error", "S001 error", "S002 error"]);
     assert.deepEqual(findings.map(({ what }) => /column a\.b|index [cd]/.exec(what)?.[0]), [
@@ -48,14 +51,14 @@ describe("database checks", () => {
   });
 
   it("name the schema and quote the index in the advice to rebuild it", () => {
-    const [finding] = databaseFindings({ ...well, invalidIndexes: ['By "key"'] }, { hears: true });
+    const [finding] = databaseFindings({ ...well, invalidIndexes: ['By "key"'] }, { receivesNotifications: true });
     assert.match(finding!.hint, /reindex index concurrently SCHEMA\."By ""key"""$/);
   });
 
   it("name a standby's transaction as a cause of dead tuples", () => {
-    const deadRows = [{ table: "deliveries", dead: 100_001, live: 0 }];
+    const bloat = [{ table: "deliveries", dead: 100_001, live: 0 }];
     assert.match(
-      databaseFindings({ ...well, deadRows }, { hears: true })[0]!.hint,
+      databaseFindings({ ...well, bloat }, { receivesNotifications: true })[0]!.hint,
       /standby with hot_standby_feedback/,
     );
   });
@@ -74,7 +77,7 @@ describe("database checks", () => {
   });
 
   it("report many dead tuples that outnumber live ones", () => {
-    const rows = (dead: number, live: number) => idsOf({ deadRows: [{ table: "deliveries", dead, live }] });
+    const rows = (dead: number, live: number) => idsOf({ bloat: [{ table: "deliveries", dead, live }] });
     assert.deepEqual([rows(100_000, 0), rows(100_001, 100_001), rows(100_001, 100_000)], [[], [], ["D002"]]);
   });
 
@@ -83,7 +86,7 @@ describe("database checks", () => {
   });
 
   it("report a LISTEN that receives nothing", () => {
-    assert.deepEqual(idsOf({}, { hears: false }), ["D004"]);
+    assert.deepEqual(idsOf({}, { receivesNotifications: false }), ["D004"]);
   });
 
   it("report clock skew from 5 seconds, allowing for latency", () => {
@@ -93,7 +96,11 @@ describe("database checks", () => {
     assert.deepEqual(clocks(5_000, 5_000), []);
     assert.deepEqual(clocks(5_001, 6_000), ["D005"]);
     assert.deepEqual(clocks(-9_000, -5_001), ["D005"]);
-    const [behind] = databaseFindings(well, { hears: true, startedAt: at - 9_000, finishedAt: at - 8_000 });
+    const [behind] = databaseFindings(well, {
+      receivesNotifications: true,
+      startedAt: at - 9_000,
+      finishedAt: at - 8_000,
+    });
     assert.match(behind!.what, /8 seconds behind/);
   });
 });

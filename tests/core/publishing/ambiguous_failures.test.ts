@@ -22,6 +22,7 @@ import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import { withBody } from "../../support/http_server.ts";
 import { secret } from "./customer_webhooks/send.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Sent = event<{ name: string; key?: string }>("sent", { key: ({ name, key }) => key ?? name });
 
@@ -55,7 +56,7 @@ async function given(
   const onFailure = (one: DeliveryFailure) => void (one.status === "dead" && state.dead.push(one));
   const clock = new ManualClock(new Date("2026-01-01T00:00:00Z"));
   const client = createClient({ url: ":memory:" });
-  const storage = libsqlStorage(client);
+  const storage = backendOf(libsqlStorage(client));
   /** Each outbox stands for a process. */
   const start = (only = publish(broker, Sent, { onFailure, ...options })) =>
     buildOutbox({ storage, receivers: [only] }, clock);

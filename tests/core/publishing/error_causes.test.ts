@@ -27,6 +27,7 @@ import { rejection } from "../../suite/outbox/given.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { order, OrderPlaced } from "../../suite/outbox/samples.ts";
 import { freePort } from "../../support/free_port.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const host = "127.0.0.1";
 const secret = `whsec_${btoa("x".repeat(32))}`;
@@ -35,7 +36,7 @@ const PATH = "/s3cret(1)s3cret?token=s3cret";
 /** Publishes one event, checks what is stored and logged, and returns the last error. An outage uses no attempt. */
 async function assertStored(broker: Broker, reason: RegExp, attempts = 0): Promise<string> {
   const logs = await recordLogs();
-  const storage = libsqlStorage(() => createClient({ url: ":memory:" }));
+  const storage = backendOf(libsqlStorage(() => createClient({ url: ":memory:" })));
   await using outbox = createOutbox({ storage, receivers: [publish(broker, OrderPlaced)] });
   await outbox.transaction((tx) => fire(tx, order()));
   await deliverPending(outbox, { limit: 1 });

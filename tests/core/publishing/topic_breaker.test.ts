@@ -5,6 +5,7 @@ import { libsqlStorage } from "@owed/outbox/libsql";
 import { type Broker, createOutbox, deliverPending, event, fire, publish, TopicUnavailable } from "../../../mod.ts";
 import { TopicBreaker } from "../../../src/publishing/topic_breaker.ts";
 import { StoppedClock } from "../../support/manual_time.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const full = new TopicUnavailable("test", "views", "a queue is full");
 
@@ -57,7 +58,7 @@ it("an unavailable topic uses no attempts and holds back only its own events, in
   assert.equal(count("orders"), 1);
   assert.equal(count("views"), 1, String(sent));
   assert.equal(count("views.v2"), count("views"));
-  const owed = (await outbox.storage.findDeliveries({})).filter(({ status }) => status !== "succeeded");
+  const owed = (await backendOf(outbox.storage).findDeliveries({})).filter(({ status }) => status !== "succeeded");
   assert.equal(owed.length, 20);
   for (const { status, attempts, lastError } of owed) {
     assert.notEqual(status, "dead");

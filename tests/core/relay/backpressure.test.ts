@@ -8,6 +8,7 @@ import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<number>("orders.placed");
 const BACKLOG = 5000;
@@ -18,7 +19,7 @@ const everyEvent = Array.from({ length: BACKLOG }, (_, n) => n);
 /** A relay that has claimed what it will of a backlog, while its first write of outcomes hangs. */
 async function givenHungWrite({ isOrphaned = false } = {}) {
   await using stack = new AsyncDisposableStack();
-  const storage = libsqlStorage(stack.adopt(createClient({ url: ":memory:" }), (client) => client.close()));
+  const storage = backendOf(libsqlStorage(stack.adopt(createClient({ url: ":memory:" }), (client) => client.close())));
   await storage.migrate();
   const clock = new ManualClock();
   const delivered: number[] = [];
@@ -127,7 +128,7 @@ describe("a relay whose hand-over of an ordering key hangs", () => {
     await using stack = new AsyncDisposableStack();
     // An in-memory database has one slot, and so no hand-overs.
     const { url } = stack.use(temporaryFile());
-    const storage = libsqlStorage(stack.adopt(createClient({ url }), (client) => client.close()));
+    const storage = backendOf(libsqlStorage(stack.adopt(createClient({ url }), (client) => client.close())));
     await storage.migrate();
     const Changed = event<number>("orders.changed", { key: (n) => String(n) });
     const receivers = [receiver(Changed, "book", () => {}, { ordered: true })];

@@ -6,13 +6,14 @@ import { buildOutbox } from "../../../src/outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<number>("orders.placed");
 
 /** A relay whose clock stands still, so that its handlers count as fast on any machine. */
 async function givenRelay(settings: Settings = {}, options: RunRelayOptions = {}) {
   const stack = new AsyncDisposableStack();
-  const storage = libsqlStorage(stack.adopt(createClient({ url: ":memory:" }), (client) => client.close()));
+  const storage = backendOf(libsqlStorage(stack.adopt(createClient({ url: ":memory:" }), (client) => client.close())));
   await storage.migrate();
   const claims = { limits: [] as number[], failsAbove: Infinity };
   const claim = storage.claim.bind(storage);

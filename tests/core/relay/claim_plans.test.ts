@@ -16,6 +16,7 @@ import {
 import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
 import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
 import { followVirtualTime, itInVirtualTime } from "../../support/virtual_time.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<string>("orders.placed");
 const Shipped = event<string>("orders.shipped");
@@ -25,7 +26,7 @@ const targets = (name: string): string[] => [name[0]!];
 /** An outbox that never polls during a test. Its database claims to allow concurrent deliveries. */
 async function given(receivers: Receiver[], settings: Settings = {}) {
   const stack = new AsyncDisposableStack();
-  const storage = sqliteStorage(() => followVirtualTime(new DatabaseSync(":memory:")));
+  const storage = backendOf(sqliteStorage(() => followVirtualTime(new DatabaseSync(":memory:"))));
   await storage.migrate();
   Object.defineProperty(storage, "capabilities", { value: { ...storage.capabilities, maxConcurrency: 10 } });
   const outbox = stack.use(createOutbox({ storage, receivers, settings: { poll: { minutes: 10 }, ...settings } }));
@@ -87,7 +88,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     const handler = blocking();
     await using app = await given([receiver(Placed, "book", handler.handle, { targets, concurrency: 2 })]);
     using _ = handler;
-    app.storage.targets!.isIndexed = () => Promise.resolve(false);
+    backendOf(app.storage).targets!.isIndexed = () => Promise.resolve(false);
     await app.fire(Placed("a1"), Placed("a2"));
     app.startRelay();
     await waitFor(() => app.counts.releases > 0, { what: "the surplus" });
@@ -101,7 +102,11 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });
     await using app = await given([book]);
     // Eager delivery keeps the reserve only while a relay runs.
-    await app.storage.heartbeats!.write("other", JSON.stringify({ kind: "relay", receivers: ["book"] }), 60_000);
+    await backendOf(app.storage).heartbeats!.write(
+      "other",
+      JSON.stringify({ kind: "relay", receivers: ["book"] }),
+      60_000,
+    );
     let firing: Promise<unknown>;
     {
       using _ = handler;
@@ -132,9 +137,10 @@ describe("a claim of several queries", () => {
     const receivers = [receiver(Placed, "book", () => {}), receiver(Shipped, "track", () => {}, { concurrency: 1 })];
     await using app = await given(receivers);
     await app.fire(Placed("a1"), Shipped("b1"));
-    const claim = app.storage.claim.bind(app.storage);
+    const claim = backendOf(app.storage).claim.bind(app.storage);
     let claims = 0;
-    app.storage.claim = (...args) => ++claims === 2 ? Promise.reject(new Error("timed out")) : claim(...args);
+    backendOf(app.storage).claim = (...args) =>
+      ++claims === 2 ? Promise.reject(new Error("timed out")) : claim(...args);
     await assert.rejects(deliverPending(app.outbox), /timed out/);
     assert.deepEqual(await deliverPending(app.outbox), { succeeded: 2 });
   });
@@ -153,10 +159,10 @@ describe("a delivery that has a slot, but waits until outcomes can be recorded a
       throw new RetryAfter({ hours: 1 }, { counts: false, pauses: true });
     }, { giveUpAfter: { days: 1 } });
     await using app = await given([book]);
-    const { settle } = app.storage;
+    const { settle } = backendOf(app.storage);
     using repair = new DisposableStack();
-    repair.defer(() => (app.storage.settle = settle, failed.resolve(), throttled.resolve()));
-    app.storage.settle = (group, ...rest) => {
+    repair.defer(() => (backendOf(app.storage).settle = settle, failed.resolve(), throttled.resolve()));
+    backendOf(app.storage).settle = (group, ...rest) => {
       if (group.every(({ settlement }) => settlement.kind === "released")) return settle(group, ...rest);
       failed.resolve();
       return Promise.reject(new Error("full"));
@@ -168,7 +174,7 @@ describe("a delivery that has a slot, but waits until outcomes can be recorded a
     throttled.resolve();
     await turn();
     repair.dispose();
-    await waitFor(async () => (await app.storage.health()).claimed === 0, { what: "the claims to end" });
+    await waitFor(async () => (await backendOf(app.storage).health()).claimed === 0, { what: "the claims to end" });
     assert.equal(started.includes("waits"), false);
   });
 });

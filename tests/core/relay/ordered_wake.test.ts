@@ -1,16 +1,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
-import { event, fire, receiver, type Storage } from "../../../mod.ts";
+import { event, fire, receiver } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { Given } from "../../suite/idle/given.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("order.placed", { key: ({ id }) => `order-${id}` });
 
 it("claims for an ordered receiver without a lookup when a fire wakes the relay", async () => {
-  const storage: Storage = libsqlStorage(createClient({ url: ":memory:" }));
+  const storage: Backend = backendOf(libsqlStorage(createClient({ url: ":memory:" })));
   const given = new Given({ storage, reads: () => Promise.resolve(0), [Symbol.asyncDispose]: () => storage.close() });
   const steps: string[] = [];
   const ship = receiver(Placed, "ship", () => void steps.push("deliver"), { ordered: true });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { excuseStaleStatement } from "../../../src/retry/stale_statements.ts";
 import { isStaleStatement } from "../../../src/storage/connection/driver_errors.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { PARTNER_ERRORS, staleStatement } from "../../support/database_errors.ts";
 
@@ -12,7 +12,7 @@ function given(maxTransactions: number) {
   let now = 0;
   const owner = {
     clock: { ...systemClock, monotonic: () => now },
-    storage: { capabilities: { maxTransactions } } as Storage,
+    storage: { capabilities: { maxTransactions } } as Backend,
   };
   return {
     passAnHour: () => now += 3_600_000,

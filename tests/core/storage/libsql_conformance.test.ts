@@ -5,6 +5,7 @@ import { ofConsumers, type OpenDatabase, type StorageHarness } from "../../suite
 import { oneConnection, oneThread, oneWriter } from "../../suite/storage/one_writer.ts";
 import { storageSuite } from "../../suite/storage/suite.ts";
 import { temporaryFile } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const tables = [
   "events",
@@ -21,7 +22,7 @@ const tables = [
 
 /** Opens a database. Assertions read through `aside`, so they never wait for the storage's transactions. */
 function open(client: Client, aside: Client, second?: Client): OpenDatabase {
-  const storage = libsqlStorage(client);
+  const storage = backendOf(libsqlStorage(client));
   const others = second && libsqlStorage(second);
   const table = (name: string) => `"owed_${name}"`;
   return {

@@ -5,6 +5,7 @@ import { PGlite, type Transaction } from "@electric-sql/pglite";
 import { createOutbox, deadDeliveries, event, fire, receiver, runRelay } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("placed");
 const db = await PGlite.create();
@@ -29,7 +30,8 @@ describe("PGlite", () => {
     await new Promise<void>((onReady, reject) => runRelay(outbox, { onReady }).catch(reject));
     await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
     await outbox.joining((join) => db.transaction((tx) => fire(join(tx), Placed({ id: 2 }))));
-    const statuses = async () => (await outbox.storage.findDeliveries({})).map(({ status }) => status).join();
+    const statuses = async () =>
+      (await backendOf(outbox.storage).findDeliveries({})).map(({ status }) => status).join();
     await waitFor(async () => await statuses() === "succeeded,dead", { what: "both outcomes" });
     assert.deepEqual((await db.query("select id from shipped")).rows, [{ id: 1 }]);
   });
@@ -56,11 +58,11 @@ describe("PGlite", () => {
       afterFiring((client) => client.exec("select 1 / 0").catch(() => {})),
       /rolled everything back/,
     );
-    assert.deepEqual(await outbox.storage.findEvents({}), []);
+    assert.deepEqual(await backendOf(outbox.storage).findEvents({}), []);
   });
 
   it("rejects a factory, and the database in place of a transaction", () => {
     assert.throws(() => postgresStorage(() => db as never), /pass the database itself/);
-    assert.throws(() => postgresStorage(db).join(db), /it is not a transaction/);
+    assert.throws(() => backendOf(postgresStorage(db)).join(db), /it is not a transaction/);
   });
 });

@@ -20,6 +20,7 @@ import { handleTaskRequest, httpTasks, SIGNATURE_HEADER } from "../../../src/tas
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const secret = "correct horse battery staple";
 const url = "https://worker.example/tasks";
@@ -248,7 +249,7 @@ describe("httpTasks", () => {
     await outbox.transaction((tx) => fire(tx, Order({ orderId: 7 })));
     assert.deepEqual(await deliverPending(outbox), {});
     await waitFor(() => ran.length === 1, { what: "the worker" });
-    await waitFor(async () => (await outbox.storage.findDeliveries({}))[0]!.status === "succeeded", {
+    await waitFor(async () => (await backendOf(outbox.storage).findDeliveries({}))[0]!.status === "succeeded", {
       what: "its end",
     });
     // The same request once more, as a proxy that retries would send it.

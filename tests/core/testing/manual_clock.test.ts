@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { deliverPending, type DeliveryContext, outboxHealth, receiver, runRelay, settled } from "../../../mod.ts";
 import { drainOutbox, ManualClock } from "../../../src/testing/mod.ts";
 import { fired, onOrder, opened, order, OrderPlaced } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const start = new Date("2030-01-01T00:00:00Z");
 
@@ -87,13 +88,13 @@ describe("a manual clock", () => {
     await using outbox = opened([onOrder("mail")], { clock });
     await fired(outbox, order());
     const receivers = [{ key: "mail", leaseMs: 60_000 }];
-    const claimed = await outbox.storage.claim({ worker: "dead", receivers, limit: 1, now: clock.now() });
+    const claimed = await backendOf(outbox.storage).claim({ worker: "dead", receivers, limit: 1, now: clock.now() });
     assert.equal(claimed.length, 1);
     clock.advance({ seconds: 59 });
     assert.deepEqual(await deliverPending(outbox), {});
     clock.advance({ seconds: 2 });
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
-    assert.equal((await outbox.storage.findDeliveries({}))[0]?.lapses, 1);
+    assert.equal((await backendOf(outbox.storage).findDeliveries({}))[0]?.lapses, 1);
   });
 
   it("is the clock of the events and of inline receivers too", async () => {
@@ -104,7 +105,7 @@ describe("a manual clock", () => {
     });
     await using outbox = opened([check as never], { clock });
     await fired(outbox, order());
-    const [row] = await outbox.storage.findEvents({});
+    const [row] = await backendOf(outbox.storage).findEvents({});
     assert.deepEqual([seen, row?.occurredAt], [[start], BigInt(start.getTime()) * 1000n]);
   });
 

@@ -4,7 +4,8 @@ import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import type { Sql } from "postgres";
 import { z } from "zod";
-import { anyEvent, drainOutbox, event, isPayloadOf, type Json, receiver } from "../../../mod.ts";
+import { anyEvent, event, isPayloadOf, type Json, receiver } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { fired, opened } from "../testing/given.ts";
 
 const Closed = event<{ id: number }>("account.closed");

@@ -6,13 +6,13 @@ import {
   anyEvent,
   createOutbox,
   type DeliveryContext,
-  drainOutbox,
   event,
   fire,
   receiver,
   type TransactionOf,
   withTransactionType,
 } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { libsqlStorage } from "@owed/outbox/libsql";
 
 const Placed = event<{ id: number }>("orders.placed");

@@ -12,6 +12,7 @@ import { openStorage } from "../../../src/cli/open_storage.ts";
 import { queryOnce, rowsOf } from "../../support/mysql.ts";
 import { type MysqlServer, startMysql } from "../../support/mysql_server.ts";
 import { relay } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** `$` stands for the folder of the certificates and the socket. */
 type Case = [query: string, expected: RegExp, authority?: string];
@@ -88,7 +89,7 @@ describe("connecting to a MySQL server with TLS", () => {
     process.env.DATABASE_URL = url;
     try {
       await using outbox = createOutbox({ storage: (await openStorage(url, true)).storage, receivers: [] });
-      await outbox.storage.pendingMigrations();
+      await backendOf(outbox.storage).pendingMigrations();
       const [row] = await outbox.transaction(async (tx) =>
         rowsOf(await (tx.client as Connection).query("show session status like 'Ssl_cipher'"))
       );

@@ -4,6 +4,7 @@ import { createConnection } from "mysql2/promise";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { assertColumnsDocumented, removalScripts } from "../../support/documented_schema.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("the manual, on MySQL", () => {
   it("lists every table and column with its type", async () => {
@@ -26,7 +27,7 @@ describe("the manual, on MySQL", () => {
     // Roles are named after the prefix, and other tests share the server.
     const prefix = `removed_${crypto.randomUUID().slice(0, 8)}_`;
     const roles = () => database.query(`select user from mysql.user where user like '${prefix}%'`);
-    const storage = cleanup.adopt(mysqlStorage(database.pool, { prefix }), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool, { prefix }), (storage) => storage.close()));
     await admin.query("create table orders (id int)");
     await storage.migrate();
     await admin.query(storage.rolesScript()!);

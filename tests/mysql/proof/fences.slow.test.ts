@@ -3,7 +3,7 @@ import { after, describe, it } from "node:test";
 import type { PoolConnection } from "mysql2/promise";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { Given } from "../../suite/storage/given.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { heads } from "../../suite/storage/ordered_given.ts";

@@ -2,12 +2,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createPool } from "mysql2/promise";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import type { LimitRecord } from "../../../src/storage/contract/limits.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { PruneArm } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/contract/operations.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { request } from "../../suite/storage/prune.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
@@ -16,7 +15,7 @@ import { insertReminders, type Reminders } from "../../support/reminder_rows.ts"
 const MANY = 10_000;
 const MAX_READS = 500;
 const NOW = BigInt(Date.now()) * 1000n;
-const ARMS: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+const ARMS: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
 
 const eventId = (n: number): string => `00000000-0000-7000-8000-${String(n).padStart(12, "0")}`;
 
@@ -39,7 +38,7 @@ async function insert(
     from ${source}`);
 }
 
-type Calls = Record<string, (storage: Storage) => Promise<unknown>>;
+type Calls = Record<string, (storage: Backend) => Promise<unknown>>;
 
 const [DEAD, FAILED] = [String(MANY + 1), String(MANY + 11)];
 const replay = [{ eventId: eventId(7), deliveries: [aDelivery({ id: eventId(7) }, { receiverKey: "mail" })] }];
@@ -49,7 +48,7 @@ const BOUNDED: Calls = {
   findEvents: (storage) => storage.findEvents({ ids: [eventId(5), eventId(6)] }),
   "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: eventId(5) }),
   "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "5" }),
-  unlistedReceivers: (storage) => storage.strangers([], 0),
+  unlistedReceivers: (storage) => storage.unlistedReceivers([], 0),
   ended: ({ operations }) => operations.ended({ status: "dead", limit: 5 }),
   "ended of a receiver": ({ operations }) => operations.ended({ status: "dead", receiverKey: "mail", limit: 5 }),
   "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
@@ -80,11 +79,11 @@ const BOUNDED: Calls = {
   "headers by id": ({ operations }) => operations.eventLog!.headers(ALL_EVENTS, { ids: [eventId(MANY)] }, 5),
   backlog: ({ operations }) => operations.eventLog!.backlog("stock", 5),
   predecessor: ({ backlog }) => backlog!.predecessor(String(3 * MANY - 1), true),
-  ...Object.fromEntries(ARMS.map((arm) => [
-    `pruneCandidates, ${arm}`,
-    ({ operations }: Storage) => {
+  ...Object.fromEntries(ARMS.map((rule) => [
+    `pruneCandidates, ${rule}`,
+    ({ operations }: Backend) => {
       const after = `${NOW} ${eventId(MANY / 2)}`;
-      return operations.pruneCandidates!(request(arm, { retentionMs: 1, maxEvents: 5, after }), NOW + 10_000n);
+      return operations.pruneCandidates!(request(rule, { retentionMs: 1, maxEvents: 5, after }), NOW + 10_000n);
     },
   ])),
   prune: ({ operations }) => operations.prune(request("ordinary", { retentionMs: 1, maxEvents: 3 }), NOW + 10_000n),
@@ -93,7 +92,7 @@ const BOUNDED: Calls = {
   requeue: ({ operations }) => operations.requeue([DEAD]),
   retry: ({ operations }) => operations.retry!([{ id: FAILED, availableAt: NOW }], NOW - 1n),
   cancel: ({ operations }) => operations.cancel([FAILED], "not wanted"),
-  dismiss: (storage) => completeStorage(storage).operations.dismiss([String(MANY + 2)], "not wanted"),
+  dismiss: (storage) => backendOf(storage).operations.dismiss([String(MANY + 2)], "not wanted"),
 };
 
 /** A page must not read the other pages. */
@@ -109,7 +108,7 @@ const OF_THE_BACKLOG: Calls = {
   "cancellable by name": ({ operations }) => operations.cancellable({ eventName: "orders.placed", limit: 5 }),
   countByStatus: ({ operations }) => operations.eventLog!.countByStatus({ eventName: "orders.placed" }),
   claimed: ({ backlog }) => backlog!.claimed(["mail", "stock"]),
-  assignOrderKeys: (storage) => storage.giveOrder(["mail"]),
+  assignOrderKeys: (storage) => storage.assignOrderKeys(["mail"]),
   releaseUnknown: (storage) => storage.releaseUnknown("worker", []),
 };
 
@@ -121,7 +120,7 @@ const READING_EACH_ROW_ONCE: Calls = {
 async function costly(database: MysqlDatabase, calls: Calls, maxReads = MAX_READS): Promise<string[]> {
   await using cleanup = new AsyncDisposableStack();
   const pool = cleanup.adopt(createPool({ uri: database.url, connectionLimit: 1 }), (pool) => pool.end());
-  const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
+  const storage = backendOf(cleanup.adopt(mysqlStorage(pool), (storage) => storage.close()));
   const reads = async (): Promise<number> =>
     rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce(
       (sum, { Value }) => sum + Number(Value),
@@ -178,7 +177,7 @@ describe("the cost of cancelling by key, MySQL", () => {
     const calls: Calls = {
       async byKey(storage) {
         const filter = { receiverKeys: ["remind"], limit: 5 };
-        assert.equal((await completeStorage(storage).operations.cancellableOfKey("user-7", filter)).length, 1);
+        assert.equal((await backendOf(storage).operations.cancellableOfKey("user-7", filter)).length, 1);
       },
     };
     await add({ first: MANY, count: MANY, status: "cancelled" });
@@ -197,7 +196,7 @@ describe("large changes, MySQL", () => {
   it("add, cancel, reopen and prune a fan-out that spans several statements", async () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
-    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
     const { operations } = storage;
     await storage.migrate();
     await insert(database, 1, 1, { status: "succeeded" });
@@ -218,7 +217,7 @@ describe("limit records, MySQL", () => {
   it("a write loses at once to an open transaction, and harms neither", async () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
-    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
     await storage.migrate();
     const limits = storage.limits!;
     await limits.compareAndSet(record("stored"));
@@ -239,7 +238,7 @@ describe("limit records, MySQL", () => {
   it("at most one of many concurrent writers creates a record, and none fails", async () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
-    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
     await storage.migrate();
     for (const key of range(20).map(String)) {
       const write = () => storage.limits!.compareAndSet(record(key));

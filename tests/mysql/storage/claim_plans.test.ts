@@ -3,7 +3,7 @@ import { after, before, describe, it } from "node:test";
 import { createPool, type Pool } from "mysql2/promise";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { targetDigest } from "../../../src/storage/contract/keys.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 
@@ -22,7 +22,7 @@ const idle = Array.from({ length: 20 }, (_, n) => ({ key: `idle ${n}`, leaseMs }
 const receiver = (key: string) => ({ key, leaseMs, blocksOnDead: true });
 
 // Each returns a number that shows that it did its work.
-const calls: Record<string, [expected: number, call: (storage: Storage) => Promise<number>]> = {
+const calls: Record<string, [expected: number, call: (storage: Backend) => Promise<number>]> = {
   "a claim": [10, async (s) => (await s.claim({ worker, receivers: [receiver("plain")], limit: 10 })).length],
   "a claim for many receivers": [
     10,
@@ -77,7 +77,7 @@ const calls: Record<string, [expected: number, call: (storage: Storage) => Promi
 describe("the relay's statements on MySQL", () => {
   let db: MysqlDatabase;
   let pool: Pool;
-  let storage: Storage;
+  let storage: Backend;
 
   const reads = async () =>
     rowsOf(await pool.query("show session status like 'Handler_read%'")).reduce(
@@ -89,7 +89,7 @@ describe("the relay's statements on MySQL", () => {
     db = await freshMysqlDatabase();
     // One session counts every read.
     pool = createPool({ uri: db.url, connectionLimit: 1 });
-    storage = mysqlStorage(pool);
+    storage = backendOf(mysqlStorage(pool));
     await storage.migrate();
     await db.query("alter table owed_deliveries stats_auto_recalc = 0");
     const digests = [0, 1, 2, 3].map((n) => `'${targetDigest(String(n))}'`);

@@ -4,6 +4,7 @@ import { createOutbox, erase, fire, type Outbox, receiver } from "../../../mod.t
 import { targetDigest } from "../../../src/storage/contract/keys.ts";
 import { change, Changed } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks } from "./locks.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const ZOE = { key: "key-zoe" };
 
@@ -22,7 +23,7 @@ describe("an erasure beside locks on MySQL", () => {
     assert.deepEqual(await given.query("select 1 from owed_dedupe_keys"), []);
     const rows = JSON.stringify(await given.query("select * from owed_deliveries"));
     assert.doesNotMatch(rows, new RegExp(`zoe|${targetDigest("zoe-1")}|${targetDigest("zoe-2")}`));
-    const counts = await given.storage.operations.deliveryLog!.targets({});
+    const counts = await backendOf(given.storage).operations.deliveryLog!.targets({});
     assert.deepEqual(counts.map(({ target, cancelled }) => [target, cancelled]), [["[erased]", 2]]);
     assert.notEqual(await change(outbox, "zoe"), id);
   });
@@ -74,14 +75,14 @@ describe("an erasure beside locks on MySQL", () => {
     const { storage } = given;
     const message = { consumer: "billing", messageId: "1", topic: "users", version: 1, key: "key-zoe" };
     const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
-    await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
-    await storage.transaction((tx) => storage.inbox.rank(tx, message, 1n));
+    await backendOf(storage).inbox.deadLetter({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
+    await backendOf(storage).transaction((tx) => backendOf(storage).inbox.rank(tx, message, 1n));
     const outbox = outboxOf(given);
     await given.rival(async (say) => {
       await say("select * from owed_dead_messages, owed_ranks for update");
       assert.equal((await erase(outbox, ZOE)).running, 2);
     });
     const { messages, running } = await erase(outbox, ZOE);
-    assert.deepEqual([messages, running, await storage.inbox.dead({ limit: 1 })], [2, 0, []]);
+    assert.deepEqual([messages, running, await backendOf(storage).inbox.dead({ limit: 1 })], [2, 0, []]);
   });
 });

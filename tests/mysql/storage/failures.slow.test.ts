@@ -11,6 +11,7 @@ import { freshMysqlDatabase, queryOnce, rowsOf } from "../../support/mysql.ts";
 import { type MysqlServer, startMysql } from "../../support/mysql_server.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A database and an account of the same name. */
 interface MysqlSite extends Site {
@@ -112,7 +113,7 @@ describe("failure policy, MySQL", () => {
     await using site = await startSite(false, 2000);
     await site.query(`alter user ${site.name} with max_user_connections 1`);
     await using outbox = createOutbox({ storage: site.open(), receivers: [] });
-    await assert.rejects(outbox.transaction(() => outbox.storage.health()), /too many connections/);
+    await assert.rejects(outbox.transaction(() => backendOf(outbox.storage).health()), /too many connections/);
   });
 
   it("a statement that fills a temporary table uses an attempt", async () => {
@@ -154,7 +155,7 @@ describe("failure policy, MySQL", () => {
     for (const connection of demoted) connection.release();
     await assert.rejects(order(), /Failed query/);
     await order();
-    assert.equal((await outbox.storage.health()).owed, 1);
+    assert.equal((await backendOf(outbox.storage).health()).owed, 1);
   });
 
   failureSuite<MysqlSite>({

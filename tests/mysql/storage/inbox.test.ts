@@ -6,6 +6,7 @@ import { message, OrderPlaced, raw } from "../../suite/consuming/samples.ts";
 import { parkDue } from "../../suite/consuming/park_due.ts";
 import { Checkpoint } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks, type Say } from "./locks.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const LATER = { backoff: { base: { days: 24 }, cap: { days: 24 } } };
 
@@ -27,7 +28,7 @@ async function states(given: Locks): Promise<string[]> {
 /** Returns the call that runs the handler, either on arrival or in a retry. */
 async function attemptOf(one: Consumer, isRetry: boolean): Promise<() => Promise<string | undefined>> {
   if (!isRetry) return () => receiveMessage(one, message({ id: "m" }));
-  await parkDue(one.storage, message({ id: "m" }));
+  await parkDue(backendOf(one.storage), message({ id: "m" }));
   return async () => (await retryParked(one, { limit: 1 }))[0];
 }
 
@@ -102,7 +103,8 @@ describe("a rank that stays locked on MySQL", () => {
     await using given = await openLocks();
     let runs = 0;
     const one = billing(given, () => void runs++, { rank: () => 2, site: "outside" });
-    given.storage.inbox.rank = () => Promise.reject(new LockConflict(new Error("Lock wait timeout exceeded")));
+    backendOf(given.storage).inbox.rank = () =>
+      Promise.reject(new LockConflict(new Error("Lock wait timeout exceeded")));
     await assert.rejects(receiveMessage(one, message({ id: "m" })), LockConflict);
     assert.equal(await receiveMessage(one, message({ id: "m" })), "duplicate");
     assert.deepEqual([await states(given), runs], [["claimed 0"], 1]);
@@ -111,7 +113,8 @@ describe("a rank that stays locked on MySQL", () => {
   it("uses an attempt and records the error once the message is ten minutes old", async () => {
     await using given = await openLocks();
     const one = billing(given, () => {}, { rank: () => 2 });
-    given.storage.inbox.rank = () => Promise.reject(new LockConflict(new Error("Lock wait timeout exceeded")));
+    backendOf(given.storage).inbox.rank = () =>
+      Promise.reject(new LockConflict(new Error("Lock wait timeout exceeded")));
     assert.equal(await receiveMessage(one, message({ id: "m" })), "parked");
     assert.deepEqual([await retryParked(one, { limit: 1 }), await states(given)], [["parked"], ["parked 0"]]);
 
@@ -188,17 +191,17 @@ describe("stored messages on MySQL", () => {
       const name = `${"\u4e2d".repeat(254)}${["a", "A", "\u00e1"][n]}`;
       const kept = { consumer: "billing", messageId: name, topic: name, version: 1, key: name, headers: {} };
       const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error } as const;
-      assert.equal(await given.storage.inbox.bury({ ...kept, body: new Uint8Array() }, asDead), true);
+      assert.equal(await backendOf(given.storage).inbox.deadLetter({ ...kept, body: new Uint8Array() }, asDead), true);
     }
     // Examples are split by id, which would keep the errors apart anyway.
     await given.query("update owed_dead_messages set id = id * 20 order by id desc");
-    const [{ errors: counts } = { errors: [] }] = await given.storage.samples!.messageErrors!();
+    const [{ errors: counts } = { errors: [] }] = await backendOf(given.storage).samples!.messageErrors!();
     assert.deepEqual(counts.map(([error]) => error).sort(), errors.toSorted());
 
     await given.query(`insert into owed_deliveries
         (event_id, receiver_key, target, target_digest, status, max_attempts, available_at, owed_since, last_error)
       select id, 'mail', '', '', 'failed', 5, 0, 0, error from owed_dead_messages`);
-    const [ofDeliveries] = await given.storage.samples!.deliveryErrors!(null);
+    const [ofDeliveries] = await backendOf(given.storage).samples!.deliveryErrors!(null);
     assert.deepEqual(ofDeliveries!.errors.map(([error]) => error).sort(), errors.toSorted());
   });
 
@@ -214,8 +217,8 @@ describe("stored messages on MySQL", () => {
 
     const body = new Uint8Array(1024 * 1024).fill(0xff);
     assert.equal(await receiveMessage(one, raw(body)), "dead");
-    const [dead] = await given.storage.inbox.dead({ limit: 1 });
-    assert.deepEqual(new Uint8Array((await given.storage.inbox.deadContent!(dead!.id))!.body), body);
+    const [dead] = await backendOf(given.storage).inbox.dead({ limit: 1 });
+    assert.deepEqual(new Uint8Array((await backendOf(given.storage).inbox.deadContent!(dead!.id))!.body), body);
   });
 
   it("replays a dead message whose inbox row was deleted by hand", async () => {
@@ -225,7 +228,7 @@ describe("stored messages on MySQL", () => {
       assert.equal(await receiveMessage(failing, message({ id: "m" })), "dead");
       await given.query("delete from owed_inbox");
     }
-    assert.equal(await given.storage.inbox.replay(["1", "2"]), 2);
+    assert.equal(await backendOf(given.storage).inbox.replay(["1", "2"]), 2);
     assert.deepEqual(await retryParked(billing(given, () => {})), ["processed"]);
   });
 });

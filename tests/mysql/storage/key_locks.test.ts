@@ -9,6 +9,7 @@ import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const tables = mysqlTables("owed_");
 const TIMEOUT = Object.assign(new Error("Lock wait timeout exceeded"), { errno: 1205, code: "ER_LOCK_WAIT_TIMEOUT" });
@@ -34,7 +35,7 @@ describe("a failed sweep of locks, MySQL", () => {
     await query(`grant select, insert on owed_locks to ${user}`);
     const url = Object.assign(new URL(database.url), { username: user, password: "" });
     const pool = cleanup.adopt(createPool(url.href), (pool) => pool.end());
-    const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(mysqlStorage(pool), (storage) => storage.close()));
     const logs = await recordLogs();
 
     const connection = cleanup.adopt(await pool.getConnection(), (connection) => connection.release());

@@ -9,6 +9,7 @@ import { mysqlTables, TABLE_NAMES } from "../../../src/storage/mysql/identifiers
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 function migratorOn(
   pool: Pool,
@@ -193,7 +194,7 @@ describe("migrating, MySQL", () => {
 
   it("inspect names a dropped table, column and index, and an invisible index", async () => {
     await using database = await freshMysqlDatabase();
-    const storage = mysqlStorage(database.pool);
+    const storage = backendOf(mysqlStorage(database.pool));
     await storage.migrate();
     await database.query("drop table owed_ordered_turns");
     await database.query("alter table owed_events drop column trace, drop index causation");

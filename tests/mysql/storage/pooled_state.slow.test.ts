@@ -23,6 +23,7 @@ import { quoted, raw } from "../../../src/storage/mysql/escaped_sql.ts";
 import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Billed = event<{ n: number }>("billed", { key: () => "same" });
 const mail = receiver(Billed, "mail", () => {});
@@ -115,7 +116,7 @@ describe("a pooled MySQL connection", () => {
       createOutbox({ storage: mysqlStorage(pool), receivers: [bill, publish(broker, Billed)] }),
     );
 
-    assert.equal((await outbox.storage.migrate()).length, outbox.storage.migrations.length);
+    assert.equal((await outbox.storage.migrate()).length, backendOf(outbox.storage).migrations.length);
     await fireJoined(outbox, pool);
     await outbox.transaction((tx) => fire(tx, Billed({ n: 1 })));
     assert.deepEqual(await deliverPending(outbox), { succeeded: 4 });
@@ -213,7 +214,7 @@ describe("a pooled MySQL connection", () => {
     const outbox = cleanup.use(createOutbox({ storage: mysqlStorage(delegate), receivers: [mail] }));
     await fireJoined(outbox, pool);
     await pool.query(`use ${neighbour.name}`);
-    assert.equal(await outbox.storage.failover!.isReadOnly(), false);
+    assert.equal(await backendOf(outbox.storage).failover!.isReadOnly(), false);
     assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
     await pool.query(`use ${neighbour.name}`);
     await fireJoined(outbox, pool);
@@ -248,12 +249,12 @@ describe("a pooled MySQL connection", () => {
     await using cleanup = new AsyncDisposableStack();
     const { own, outbox } = await migrated(cleanup);
     await outbox.transaction((tx) => fire(tx, Billed({ n: 1 })));
-    const [claimed] = await outbox.storage.claim({
+    const [claimed] = await backendOf(outbox.storage).claim({
       worker: "a",
       limit: 1,
       receivers: [{ key: "mail", leaseMs: 60_000 }],
     });
-    const opened = await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 });
+    const opened = await backendOf(outbox.storage).acknowledge(claimed!.fence, { timeoutMs: 60_000 });
     const client = opened!.tx.client as PoolConnection;
     await client.query(`use ${tenant.name}`);
     // Unlike SLEEP, this does not notice that its client has gone.
@@ -320,6 +321,9 @@ describe("a pooled MySQL connection", () => {
     const { pool, outbox } = await migrated(cleanup);
     pool.pool.on("connection", (connection) => connection.query("set autocommit = 0"));
     await pool.query("set autocommit = 0");
-    await assert.rejects(outbox.storage.pendingMigrations(), { name: "TypeError", message: /restore autocommit/ });
+    await assert.rejects(backendOf(outbox.storage).pendingMigrations(), {
+      name: "TypeError",
+      message: /restore autocommit/,
+    });
   });
 });

@@ -9,6 +9,7 @@ import { StoppedClock } from "../../support/manual_time.ts";
 import { freshMysqlDatabase, mysqlUrl, queryOnce } from "../../support/mysql.ts";
 import { mysqlError, refusingProxy } from "../../support/refusing_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A storage behind a proxy that sends the error in place of its greeting, or else once in reply to `statement`. */
 async function behindProxy(stack: AsyncDisposableStack, errno: number, message: string, statement?: string) {
@@ -21,7 +22,9 @@ async function behindProxy(stack: AsyncDisposableStack, errno: number, message: 
     }),
   );
   if (statement !== undefined) proxy.limit = Infinity;
-  const storage = mysqlStorage((options) => createPool({ uri: proxy.url, ...options }), { maxConnections: 4 });
+  const storage = backendOf(
+    mysqlStorage((options) => createPool({ uri: proxy.url, ...options }), { maxConnections: 4 }),
+  );
   stack.defer(() => storage.close());
   return { proxy, transact: () => storage.transaction(() => Promise.resolve("committed")) };
 }

@@ -8,7 +8,7 @@ import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { orderKeyOf } from "../../../src/storage/contract/keys.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { openBuiltinSqlite } from "../../suite/storage/open_builtin_sqlite.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
@@ -38,7 +38,7 @@ const NOW = at(1000);
 const EVENTS = [...KEYS, ...KEYS].map((key) => anEvent({ key, correlationId: key, occurredAt: at(0) }));
 
 /** Each key's first event has deliveries in every state, and its second waits behind them. */
-async function fill(storage: Storage, nextDeliveryId: (id: bigint) => Promise<unknown>): Promise<void> {
+async function fill(storage: Backend, nextDeliveryId: (id: bigint) => Promise<unknown>): Promise<void> {
   let id = FIRST_ID;
   const append = async (events: typeof EVENTS, startMs: number): Promise<void> => {
     for (const [ms, event] of events.entries()) {
@@ -70,7 +70,7 @@ async function fill(storage: Storage, nextDeliveryId: (id: bigint) => Promise<un
 }
 
 /** The answers by name. Those without a promised order are sorted. */
-async function readAll({ operations, samples }: Storage): Promise<Map<string, unknown>> {
+async function readAll({ operations, samples }: Backend): Promise<Map<string, unknown>> {
   const answers = new Map<string, unknown>();
   const add = async (name: string, answer: Promise<unknown>) => answers.set(name, await answer);
   const [log, events] = [operations.deliveryLog!, operations.eventLog!];
@@ -84,7 +84,7 @@ async function readAll({ operations, samples }: Storage): Promise<Map<string, un
   await add("blocked", operations.blocked(RECEIVERS, 100).then(sorted));
   await add("last successes", operations.lastSuccesses(RECEIVERS, NOW).then(({ successes }) => sorted(successes)));
   await add("unknown", operations.unknownDeliveries!([FIRST_ID - 1n, FIRST_ID, FIRST_ID + 1n].map(String)));
-  await add("owing", operations.inspect(NOW).then(({ owing }) => owing));
+  await add("owing", operations.inspect(NOW).then(({ owed }) => owed));
   await add(
     "dead",
     pages<EndedRecord>((after) => operations.ended({ status: "dead", limit: 5, ...after && { after } })),
@@ -115,7 +115,7 @@ async function readAll({ operations, samples }: Storage): Promise<Map<string, un
 }
 
 /** Not compared with SQLite, some builds of which fold more than ASCII. */
-async function assertErrorSearches({ operations }: Storage): Promise<void> {
+async function assertErrorSearches({ operations }: Backend): Promise<void> {
   const all = await operations.deliveryLog!.list({}, 1000, NOW);
   for (const text of SEARCHES) {
     const errorLike = `%${text.replace(/[\\%_]/, "\\$&")}%`;
@@ -153,7 +153,7 @@ describe("reads on MySQL answer as on SQLite", () => {
       const { url, query } = cleanup.use(await freshMysqlDatabase());
       const pool = cleanup.adopt(createPool({ uri: url, ...setup.pool }), (pool) => pool.promise().end());
       if (setup.session) pool.on("connection", (connection) => connection.query(`set ${setup.session}`));
-      const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
+      const storage = backendOf(cleanup.adopt(mysqlStorage(pool), (storage) => storage.close()));
       await storage.migrate();
       await fill(storage, (id) => query(`alter table owed_deliveries auto_increment = ${id}`));
       const answers = await readAll(storage);
@@ -161,7 +161,7 @@ describe("reads on MySQL answer as on SQLite", () => {
         assert.deepEqual(answers.get(name), expected, name);
       }
       await assertErrorSearches(storage);
-      assert.deepEqual(await storage.operations.missingRights({ prunes: true, ordered: true, limited: true }), []);
+      assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: true, limited: true }), []);
     });
   }
 });

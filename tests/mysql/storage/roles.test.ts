@@ -33,6 +33,7 @@ import { freshMysqlDatabase, type MysqlDatabase, queryOnce } from "../../support
 import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const EVERYTHING = { prunes: true, ordered: true, limited: true };
 const Placed = event<{ n: number }>("orders.placed", { key: ({ n }) => `order-${n}` });
@@ -52,7 +53,7 @@ async function loginAs(kind: "producer" | "relay", edit = (script: string) => sc
   const database = cleanup.use(await freshMysqlDatabase());
   const [prefix, user] = [`o${database.name.slice(-16)}_`, database.name];
   const owner = cleanup.adopt(createPool({ uri: database.url, multipleStatements: true }), (pool) => pool.end());
-  const migrator = cleanup.adopt(mysqlStorage(owner, { prefix }), (storage) => storage.close());
+  const migrator = backendOf(cleanup.adopt(mysqlStorage(owner, { prefix }), (storage) => storage.close()));
   await migrator.migrate();
   const role = roleOf(prefix, kind);
   cleanup.defer(async () => {
@@ -80,7 +81,7 @@ describe("generated roles, MySQL", () => {
     const { storage, pool, prefix } = login;
     const logs = await recordLogs();
     await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "note", () => {}, { ordered: true })] });
-    assert.deepEqual(await storage.pendingMigrations(), []);
+    assert.deepEqual(await backendOf(storage).pendingMigrations(), []);
     await outbox.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
     await outbox.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one", onDuplicate: "ignore" }));
     await outbox.transaction((tx) => fireAll(tx, [Placed({ n: 2 }), Placed({ n: 3 })]));
@@ -95,7 +96,7 @@ describe("generated roles, MySQL", () => {
     assert.deepEqual(logs.lines("warning"), []);
     assert.equal(await count(login, "deliveries"), 4);
     const claim = { worker: "producer", receivers: [{ key: "note", leaseMs: 1000 }], limit: 1 };
-    await assert.rejects(storage.claim(claim), /denied/);
+    await assert.rejects(backendOf(storage).claim(claim), /denied/);
     await assert.rejects(pool.query(`update ${prefix}events set payload = '{}'`), { errno: 1142 });
     await assert.rejects(pool.query(`delete from ${prefix}events`), { errno: 1142 });
   });
@@ -105,7 +106,7 @@ describe("generated roles, MySQL", () => {
     const { storage } = login;
     await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "note", () => {})] });
     const id = await outbox.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
-    await storage.transaction((tx) => storage.retract(tx, [id!]));
+    await backendOf(storage).transaction((tx) => backendOf(storage).retract(tx, [id!]));
     assert.deepEqual([await count(login, "events"), await count(login, "deliveries")], [0, 0]);
   });
 
@@ -135,7 +136,7 @@ describe("generated roles, MySQL", () => {
     await requeueDead(outbox, { receivers: ["ordered"] });
     await replayEvents(outbox, [id!]);
     await using relay = await startRelay(outbox);
-    await waitFor(async () => (await login.storage.health()).owed === 0, { what: "the deliveries" });
+    await waitFor(async () => (await backendOf(login.storage).health()).owed === 0, { what: "the deliveries" });
     await relay.stop();
     assert.deepEqual((await checkOutbox(outbox)).filter(({ level }) => level === "error"), []);
     await erase(outbox, { key: "order-1" });
@@ -147,7 +148,7 @@ describe("generated roles, MySQL", () => {
   it("a consumer that may not delete from its inbox still retries", async () => {
     const withoutDelete = (script: string) => script.replace(/, delete( on \S*inbox`? )/, "$1");
     await using login = await loginAs("relay", withoutDelete);
-    await retriesWithoutPruning(login.storage);
+    await retriesWithoutPruning(backendOf(login.storage));
   });
 
   it("neither role may create, alter or drop anything", async () => {
@@ -173,17 +174,17 @@ describe("missing privileges, MySQL", () => {
   it("are named, with a statement that grants them", async () => {
     await using login = await loginAs("relay");
     const { database, prefix, role, storage: { operations } } = login;
-    assert.deepEqual(await operations.missingRights(EVERYTHING), []);
+    assert.deepEqual(await operations.missingPrivileges(EVERYTHING), []);
     await database.query(`revoke update, delete on ${prefix}deliveries from ${role}`);
     await database.query(`revoke select, insert on ${prefix}ordered_turns from ${role}`);
-    const missing = await operations.missingRights(EVERYTHING);
+    const missing = await operations.missingPrivileges(EVERYTHING);
     assert.deepEqual(missing.map(({ what, hides }) => [what, hides]), [
       [`update and delete ${prefix}deliveries`, false],
       [`select and insert ${prefix}ordered_turns`, true],
     ]);
-    assert.equal((await operations.missingRights({ prunes: false, ordered: false })).length, 1);
+    assert.equal((await operations.missingPrivileges({ prunes: false, ordered: false })).length, 1);
     for (const { remedy } of missing) await database.query(remedy.replace("Grant it: ", ""));
-    assert.deepEqual(await operations.missingRights(EVERYTHING), []);
+    assert.deepEqual(await operations.missingPrivileges(EVERYTHING), []);
   });
 
   it("are all that a relay needs to deliver and prune", async () => {
@@ -192,7 +193,7 @@ describe("missing privileges, MySQL", () => {
       (script) => script.replaceAll(/^grant .* on `(?!\w+_migrations`).*/gm, ""),
     );
     const { database, prefix, storage } = login;
-    for (const { remedy } of await storage.operations.missingRights(EVERYTHING)) {
+    for (const { remedy } of await backendOf(storage).operations.missingPrivileges(EVERYTHING)) {
       await database.query(remedy.replace("Grant it: ", ""));
     }
     const logs = await recordLogs();
@@ -204,7 +205,7 @@ describe("missing privileges, MySQL", () => {
     await producer.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
     await using outbox = createOutbox({ storage, receivers });
     await using relay = await startRelay(outbox);
-    await waitFor(async () => (await producer.storage.health()).owed === 0, { what: "the deliveries" });
+    await waitFor(async () => (await backendOf(producer.storage).health()).owed === 0, { what: "the deliveries" });
     await relay.stop();
     await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
     assert.deepEqual([await count(login, "events"), await count(login, "dedupe_keys")], [0, 0]);
@@ -224,15 +225,15 @@ describe("missing privileges, MySQL", () => {
     for (const table of ["inbox", "pauses"]) {
       await login.database.query(`revoke all on ${login.prefix}${table} from ${login.role}`);
     }
-    assert.deepEqual((await login.storage.operations.inspect()).missing, []);
-    await assert.rejects(login.storage.pauses!.read(), /denied/);
+    assert.deepEqual((await backendOf(login.storage).operations.inspect()).missing, []);
+    await assert.rejects(backendOf(login.storage).pauses!.read(), /denied/);
   });
 
   it("ignore tables that do not exist yet", async () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
-    const storage = cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close());
-    assert.deepEqual(await storage.operations.missingRights(EVERYTHING), []);
+    const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
+    assert.deepEqual(await storage.operations.missingPrivileges(EVERYTHING), []);
   });
 
   it("include a read-only server, database or session", async () => {
@@ -241,8 +242,8 @@ describe("missing privileges, MySQL", () => {
     const missing = async (): Promise<string[]> => {
       await using cleanup = new AsyncDisposableStack();
       const pool = cleanup.adopt(createPool(database.url), (pool) => pool.end());
-      const storage = cleanup.adopt(mysqlStorage(pool), (storage) => storage.close());
-      return (await storage.operations.missingRights(EVERYTHING)).map(({ what }) => what);
+      const storage = backendOf(cleanup.adopt(mysqlStorage(pool), (storage) => storage.close()));
+      return (await storage.operations.missingPrivileges(EVERYTHING)).map(({ what }) => what);
     };
     const owner = mysqlStorage(database.pool);
     await owner.migrate();

@@ -4,6 +4,7 @@ import { createPool, type Pool } from "mysql2/promise";
 import { createOutbox, event, fire } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { freshMysqlDatabase, inTransactionOf, type MysqlDatabase } from "../../support/mysql.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ n: number }>("orders.placed");
 const FAILING = "insert into orders values (null)";
@@ -27,7 +28,7 @@ describe("comments, strings and several statements in a MySQL transaction", () =
 
   /** Writes an order, and then runs the texts and ignores their errors. */
   const writeThenRun = (texts: readonly string[]): Promise<void> =>
-    mysqlStorage(pool).transaction(async ({ client }) => {
+    backendOf(mysqlStorage(pool)).transaction(async ({ client }) => {
       await client.query("insert into orders values (1)");
       for (const text of texts) await client.query(text).catch(() => {});
     });
@@ -73,7 +74,7 @@ describe("comments, strings and several statements in a MySQL transaction", () =
 
   it("notices a joined transaction's savepoint after a comment, and not in a string", async () => {
     await inTransactionOf(pool, async (connection) => {
-      const tx = mysqlStorage(pool).join(connection);
+      const tx = backendOf(mysqlStorage(pool)).join(connection);
       await connection.query("do '; savepoint a'");
       assert.equal(tx.hadForeignSavepoints, false);
       await connection.query("/* retry */ savepoint a");

@@ -9,7 +9,6 @@ import {
   createOutbox,
   deadMessages,
   deliverPending,
-  drainOutbox,
   erase,
   event,
   fire,
@@ -25,12 +24,13 @@ import {
   replayMessages,
   requeueDead,
   retryParked,
-  type Storage,
 } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, mysqlUrl } from "../../support/mysql.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 
 interface Setup {
   /** Options of `create database`. */
@@ -80,7 +80,7 @@ describe("MySQL keeps keys, payloads and times exact, and leaves the sessions un
       const { url } = cleanup.use(await freshMysqlDatabase(mysqlUrl(), setup.database));
       const pool = cleanup.adopt(openPool(url, setup), (pool) => pool.end());
       const before = await settingsOf(pool);
-      const storage = mysqlStorage(pool);
+      const storage = backendOf(mysqlStorage(pool));
       cleanup.defer(() => storage.close());
       await storage.migrate();
       await fireDeliverAndConsume(storage, pool);
@@ -101,7 +101,7 @@ function openPool(uri: string, { pool: options, session }: Setup): Pool {
   return pool.promise();
 }
 
-async function fireDeliverAndConsume(storage: Storage, pool: Pool): Promise<void> {
+async function fireDeliverAndConsume(storage: Backend, pool: Pool): Promise<void> {
   const assertNow = nowAssertion();
   const broker = inProcessBroker();
   const delivered: unknown[] = [];

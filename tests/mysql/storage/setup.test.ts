@@ -8,6 +8,7 @@ import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { freshMysqlDatabase, type MysqlDatabase, queryOnce } from "../../support/mysql.ts";
 import { startMysql } from "../../support/mysql_server.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<null>("order.placed");
 
@@ -187,7 +188,7 @@ describe("first use of MySQL", () => {
   });
 
   it("keeps the outboxes of two prefixes apart", async () => {
-    const storage = mysqlStorage(database.pool, { prefix: "a".repeat(36) });
+    const storage = backendOf(mysqlStorage(database.pool, { prefix: "a".repeat(36) }));
     await storage.migrate();
     await using outbox = createOutbox({ storage, receivers: [], events: [Placed] });
     const events = await countEvents();

@@ -7,6 +7,7 @@ import { range } from "../../suite/storage/samples.ts";
 import { describeSharedPool, TENANTS } from "../../suite/storage/shared_pool.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ n: number }>("orders.placed", { key: ({ n }) => String(n) });
 
@@ -35,8 +36,8 @@ describe("a MySQL pool with no connection to spare", () => {
     await app.outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
     const { storage } = app.outbox;
     const receivers = [{ key: "sync", leaseMs: 60_000, blocksOnDead: false }];
-    const { rows } = await storage.transaction((tx) =>
-      storage.claimOrdered({ worker: "test", receivers, limit: 1, window: 10 }, tx)
+    const { rows } = await backendOf(storage).transaction((tx) =>
+      backendOf(storage).claimOrdered({ worker: "test", receivers, limit: 1, window: 10 }, tx)
     );
     assert.equal(rows.length, 1);
   });
@@ -49,7 +50,7 @@ describe("a MySQL pool with no connection to spare", () => {
     const joined = await app.outbox.joining(async (join) => {
       await connection.beginTransaction();
       await fire(join(connection), Placed({ n: 1 }));
-      const joined = app.outbox.storage.join(connection);
+      const joined = backendOf(app.outbox.storage).join(connection);
       await connection.commit();
       return joined;
     });
@@ -64,7 +65,9 @@ describe("a MySQL pool with no connection to spare", () => {
   it("reports a refusal to queue as an outage, which uses no attempt", async () => {
     await using app = await open({ connectionLimit: 1, waitForConnections: false });
     const taken = await app.pool.getConnection();
-    const opening = app.outbox.storage.acknowledge({ id: "1", claimedBy: "test", claimedAt: 1n }, { timeoutMs: 1000 });
+    const opening = backendOf(app.outbox.storage).acknowledge({ id: "1", claimedBy: "test", claimedAt: 1n }, {
+      timeoutMs: 1000,
+    });
     await assert.rejects(opening.finally(() => taken.release()), {
       name: "DatabaseUnreachable",
       message: /set waitForConnections/,
@@ -75,8 +78,12 @@ describe("a MySQL pool with no connection to spare", () => {
     await using app = await open({ connectionLimit: 2 }, [receiver(Placed, "book", () => {})]);
     await app.outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
     const { storage } = app.outbox;
-    const [row] = await storage.claim({ worker: "test", receivers: [{ key: "book", leaseMs: 60_000 }], limit: 1 });
-    const acknowledgement = (await storage.acknowledge(row!.fence, { timeoutMs: 60_000 }))!;
+    const [row] = await backendOf(storage).claim({
+      worker: "test",
+      receivers: [{ key: "book", leaseMs: 60_000 }],
+      limit: 1,
+    });
+    const acknowledgement = (await backendOf(storage).acknowledge(row!.fence, { timeoutMs: 60_000 }))!;
     const blocker = await app.pool.getConnection();
     await blocker.query("do get_lock(database(), 0)");
     const client = acknowledgement.tx.client as PoolConnection;

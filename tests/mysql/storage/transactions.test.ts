@@ -19,6 +19,7 @@ import { mysqlTables } from "../../../src/storage/mysql/identifiers.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ n: number }>("orders.placed");
 const idle = receiver(Placed, "idle", () => {});
@@ -249,8 +250,8 @@ describe("transactions on MySQL", () => {
     async function openReceiverTransaction(outbox: ReturnType<typeof outboxOf>) {
       await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
       const receivers = [{ key: idle.key, leaseMs: 60_000 }];
-      const [claimed] = await outbox.storage.claim({ worker: "a", limit: 1, receivers });
-      return (await outbox.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 }))!;
+      const [claimed] = await backendOf(outbox.storage).claim({ worker: "a", limit: 1, receivers });
+      return (await backendOf(outbox.storage).acknowledge(claimed!.fence, { timeoutMs: 60_000 }))!;
     }
 
     it("frees the row before abandon returns, although the killed session has much to roll back", async () => {
@@ -298,7 +299,7 @@ describe("transactions on MySQL", () => {
 
     it("waits for an abandoned row without the connection that renews leases, and gives up on it", async () => {
       const sent = new Map<number, string[]>();
-      const storage = mysqlStorage(({ connectionLimit }) => {
+      const storage = backendOf(mysqlStorage(({ connectionLimit }) => {
         const pool = createPool({ uri: db.url, connectionLimit });
         const statements: string[] = [];
         sent.set(connectionLimit, statements);
@@ -311,7 +312,7 @@ describe("transactions on MySQL", () => {
           });
         });
         return pool;
-      }, { maxConnections: 4 });
+      }, { maxConnections: 4 }));
       await using outbox = createOutbox({ storage, receivers: [idle] });
       await outbox.transaction((tx) => fire(tx, Placed({ n: 1 })));
       const [claimed] = await storage.claim({ worker: "a", limit: 1, receivers: [{ key: idle.key, leaseMs: 60_000 }] });
@@ -447,9 +448,9 @@ describe("transactions on MySQL", () => {
       try {
         await inTransaction(async (connection) => {
           await change(connection);
-          const tx = outbox.storage.join(connection);
+          const tx = backendOf(outbox.storage).join(connection);
           const one = anEvent({ dedupeKey: "once" });
-          const error = await outbox.storage.append(tx, [one], [aDelivery(one)]).catch((error) => error);
+          const error = await backendOf(outbox.storage).append(tx, [one], [aDelivery(one)]).catch((error) => error);
           assert.match(error.message, /nobody/);
           assert.equal(error.sql, undefined, "a statement contains payloads");
         });
@@ -463,7 +464,7 @@ describe("transactions on MySQL", () => {
     it("fails the application's later writes after a veto", async () => {
       const work = inTransaction(async (connection) => {
         await change(connection);
-        await mysqlStorage(db.pool).join(connection).doom();
+        await backendOf(mysqlStorage(db.pool)).join(connection).markRollbackOnly();
         await assert.rejects(change(connection, 2), { errno: 1792 });
       });
       await assert.rejects(work, /Cannot commit: the transaction was refused/);
@@ -500,7 +501,7 @@ describe("transactions on MySQL", () => {
       const pool = cleanup.adopt(createPool({ uri: db.url, connectionLimit: 1 }), (pool) => pool.end());
       const connection = await pool.getConnection();
       await connection.beginTransaction();
-      await mysqlStorage(db.pool).join(connection).doom();
+      await backendOf(mysqlStorage(db.pool)).join(connection).markRollbackOnly();
       connection.release();
       await assert.doesNotReject(pool.query("delete from ballast"));
     });
@@ -535,7 +536,7 @@ describe("transactions on MySQL", () => {
       await outbox.joining((join) => inTransaction((connection) => fire(join(connection), Placed({ n: 1 }))));
       await db.query("update owed_locks set used_at = 0");
       await inTransaction(async (connection) => {
-        const tx = outbox.storage.join(connection);
+        const tx = backendOf(outbox.storage).join(connection);
         assert.equal(await tx.isStillOpen!(), true);
         const tables = mysqlTables("owed_");
         await new LockSweeper(new Connections(db.pool, tables, 4, undefined).session("sweep", "work"), tables).sweep();
@@ -604,11 +605,11 @@ describe("transactions on MySQL", () => {
   it("fires a dedupe key once through two joins of one transaction", async () => {
     await using outbox = outboxOf();
     const keyed = (dedupeKey: string) => anEvent({ name: "orders.placed", dedupeKey });
-    await outbox.storage.transaction((tx) => outbox.storage.append(tx, [keyed("old")], []));
+    await backendOf(outbox.storage).transaction((tx) => backendOf(outbox.storage).append(tx, [keyed("old")], []));
     await inTransaction((connection) =>
       Promise.all(
         [[keyed("old"), keyed("new")], [keyed("new")]].map((events) =>
-          outbox.storage.append(outbox.storage.join(connection), events, [])
+          backendOf(outbox.storage).append(backendOf(outbox.storage).join(connection), events, [])
         ),
       )
     );
@@ -620,7 +621,11 @@ describe("transactions on MySQL", () => {
   it("does not deadlock when overlapping batches list their dedupe keys in opposite order", async () => {
     await using outbox = outboxOf();
     const append = (connection: PoolConnection, keys: string[]) =>
-      outbox.storage.append(outbox.storage.join(connection), keys.map((dedupeKey) => anEvent({ dedupeKey })), []);
+      backendOf(outbox.storage).append(
+        backendOf(outbox.storage).join(connection),
+        keys.map((dedupeKey) => anEvent({ dedupeKey })),
+        [],
+      );
     const keys = ["first", "middle", "last"];
     // Holding the middle key makes the batches overlap. In the order given, each would hold the other's last key.
     const batches = await inTransaction(async (holder) => {

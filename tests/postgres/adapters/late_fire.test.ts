@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, beforeEach, describe, it } from "node:test";
 import { Client } from "pg";
 import { QueryHandle } from "../../../src/storage/connection/query_handle.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { GivenSchema } from "../storage/given.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";

@@ -11,6 +11,7 @@ import { freePort } from "../../support/free_port.ts";
 import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { startTlsPostgres, type TlsPostgres } from "../../support/tls_postgres.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 // `$` stands for the folder of the certificates.
 const MISSING = "PGSSLROOTCERT=$/missing&PGSSLCERT=$/missing&PGSSLKEY=$/missing";
@@ -47,7 +48,7 @@ describe("connection settings of released programs", () => {
     const [row] = await outbox.transaction(async (tx) =>
       await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
     );
-    await outbox.storage.wake();
+    await backendOf(outbox.storage).wake();
     assert.equal(process.env.PGSSL, PGSSL);
     return row!.ssl;
   }

@@ -4,14 +4,12 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres4";
 import {
-  assertFired,
   consumer,
   createOutbox,
   DatabaseUnreachable,
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   event,
   fire,
   handle,
@@ -20,11 +18,13 @@ import {
   receiver,
   retryParked,
 } from "../../../mod.ts";
+import { assertFired } from "../../../src/testing/assert_fired.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { exitCodeOf } from "../../../src/cli/exit_codes.ts";
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { errorType } from "../../../src/util/log.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
@@ -36,16 +36,16 @@ import { waitFor } from "../../support/wait_for.ts";
 const { url } = postgresUrls().at(-1)!;
 const Placed = event<null>("placed");
 
-type Open = (schema: string) => Storage;
+type Open = (schema: string) => Backend;
 type Call = (outbox: Outbox) => Promise<unknown>;
 
 const STORAGES: Record<string, Open> = {
-  ...ofEachPostgresJs((driver): Open => (schema) => postgresStorage(url, { driver, schema })),
-  pg: (schema) => postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
+  ...ofEachPostgresJs((driver): Open => (schema) => backendOf(postgresStorage(url, { driver, schema }))),
+  pg: (schema) => backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })),
 };
 if ("Bun" in globalThis) {
   STORAGES["Bun.sql"] = (schema) =>
-    postgresStorage((options) => newBunSql(url, options), { schema, maxConnections: 6 });
+    backendOf(postgresStorage((options) => newBunSql(url, options), { schema, maxConnections: 6 }));
 }
 
 const OTHER_CALLS: Record<string, Call> = {
@@ -110,7 +110,7 @@ for (const [name, call] of Object.entries(OTHER_CALLS)) {
 
 function withSetting(setting: string): Open {
   return (schema) =>
-    postgresStorage(`${url}?options=${encodeURIComponent(`-c ${setting}`)}`, { driver: postgres, schema });
+    backendOf(postgresStorage(`${url}?options=${encodeURIComponent(`-c ${setting}`)}`, { driver: postgres, schema }));
 }
 
 it("the application's own lock_timeout throws the driver's error", async () => {

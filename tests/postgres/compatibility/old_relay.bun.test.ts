@@ -7,6 +7,7 @@ import { openShop } from "../firing/from_sql/shop.ts";
 import { BASELINE } from "../../suite/compatibility/releases.ts";
 import { releasedSource, skipWithout } from "../../support/released_source.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 type Library = typeof current;
 type Shop = Awaited<ReturnType<typeof openShop>>;
@@ -115,7 +116,7 @@ describe(`a relay of ${BASELINE.release} on today's schema`, { skip: skipWithout
     }
     await producer.close();
     assert.deepEqual(ran, [0, 1, 2, 3, 4, 5]);
-    const rows = await outbox.storage.findDeliveries({});
+    const rows = await backendOf(outbox.storage).findDeliveries({});
     assert.deepEqual(
       rows.map(({ status, attempts, lapses }) => [status, attempts, lapses]),
       Array(6).fill(["succeeded", 1, 0]),
@@ -180,7 +181,8 @@ describe(`a relay of ${BASELINE.release} on today's schema`, { skip: skipWithout
     // A drain runs a relay's search for orphans without its grace period.
     await drainOutbox(oldOutbox);
     const statusOf = async (key: string) =>
-      (await shop.outbox.storage.findDeliveries({ eventId })).find(({ receiverKey }) => receiverKey === key)?.status;
+      (await backendOf(shop.outbox.storage).findDeliveries({ eventId })).find(({ receiverKey }) => receiverKey === key)
+        ?.status;
     assert.equal(await statusOf("unlisted"), "orphaned");
     assert.equal(await statusOf("owed.fire"), "pending");
     assert.deepEqual((await old.checkOutbox(oldOutbox)).filter(({ level }) => level === "error"), []);

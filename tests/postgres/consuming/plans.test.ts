@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Sql } from "postgres";
 import { consumer, event, handle, receiveMessage } from "../../../mod.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
@@ -60,9 +60,9 @@ for (const { version, url } of postgresUrls()) {
 
     it("a key's queue and a copy's row are found by index", async () => {
       const key = { consumer: "billing", key: "order-88" };
-      assert.deepEqual(await readsOf((storage) => completeStorage(storage).messageOrder.first(key)), ["inbox_keys"]);
-      const find = await readsOf((storage) => completeStorage(storage).inbox.find("billing", ["1", "2"]));
-      const stalled = await readsOf((storage) => completeStorage(storage).messageOrder.stalledKeys("billing"));
+      assert.deepEqual(await readsOf((storage) => backendOf(storage).messageOrder.first(key)), ["inbox_keys"]);
+      const find = await readsOf((storage) => backendOf(storage).inbox.find("billing", ["1", "2"]));
+      const stalled = await readsOf((storage) => backendOf(storage).messageOrder.stalledKeys("billing"));
       for (const reads of [find, stalled]) assert.match(reads.join(), /^inbox_\w+(,inbox_\w+)*$/);
     });
 
@@ -97,7 +97,7 @@ for (const { version, url } of postgresUrls()) {
     const message = { consumer: "billing", messageId: "new", topic: "order.placed", version: 1, key: "free" };
     const calls: StorageCall[] = [
       (storage) => storage.transaction((tx) => storage.inbox.begin(tx, message, HANG_LIMIT_MS)),
-      (storage) => completeStorage(storage).messageOrder.first(message),
+      (storage) => backendOf(storage).messageOrder.first(message),
     ];
     // The long key makes `inbox_keys` deeper than `inbox_owed`, and so costlier where both are thought to be empty.
     const drained = `update ${schema}.inbox set completed_at = now(); analyze ${schema}.inbox`;
@@ -168,7 +168,7 @@ for (const { version, url } of postgresUrls()) {
     await using database = await freshDatabase();
     await using place = await freshSchema(database.url);
     const { schema, sql } = place;
-    const storage = postgresStorage(sql, { schema });
+    const storage = backendOf(postgresStorage(sql, { schema }));
     using session = await sql.reserve().then((one) => Object.assign(one, { [Symbol.dispose]: one.release }));
     await session.unsafe(`${storage.migrationScript().split("-- Migration 14 ")[0]}commit;`);
     const insert = (consumer: string, count: number) => `

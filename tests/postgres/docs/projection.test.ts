@@ -17,6 +17,7 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("the guide's rebuild applies each event once and in order, despite live traffic, a crash and a blocked key", async () => {
   await using database = await freshSchema(postgresUrls().at(-1)!.url);
@@ -82,7 +83,7 @@ it("the guide's rebuild keeps the order of a delivery that a crashed relay held"
   await outbox.transaction((tx) => fire(tx, Stepped(1)));
   await deliverPending(outbox);
   const eventId = await outbox.transaction((tx) => fire(tx, Stepped(2)));
-  const abandoned = await outbox.storage.claimOnly({
+  const abandoned = await backendOf(outbox.storage).claimOnly({
     worker: "crashed",
     receivers: [{ key: "project", leaseMs: 1 }],
     ordered: [{ key: "project", blocksOnDead: false }],

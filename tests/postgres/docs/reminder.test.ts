@@ -8,6 +8,7 @@ import { later } from "../../suite/outbox/given.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { writeExample } from "../../support/doc_module.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** An application with one task, whose reminder is due. */
 async function start(cleanup: AsyncDisposableStack, options: Pick<CreateOutboxOptions, "aroundDelivery"> = {}) {
@@ -44,7 +45,7 @@ async function start(cleanup: AsyncDisposableStack, options: Pick<CreateOutboxOp
         }),
       ]);
     },
-    statuses: async () => (await outbox.storage.findDeliveries({})).map(({ status }) => status),
+    statuses: async () => (await backendOf(outbox.storage).findDeliveries({})).map(({ status }) => status),
     sent: async () => (await sql`select task_id from notifications`).length,
   };
 }

@@ -12,6 +12,7 @@ import { root } from "../../support/doc_pages.ts";
 import { runtimePath, startExecutable } from "../../support/processes.ts";
 import { readText } from "../../support/source_files.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const RECIPE = /^```ts file=orders\.test\.ts\n([^]*?)^```$/m.exec(readText("docs/guides/testing.md"))![1]!;
 
@@ -48,7 +49,7 @@ it("the recipe for resetOutbox leaves the database in .env alone, and passes on 
   await using live = await freshDatabase();
   await using tests = await freshDatabase("", "_test");
   const Paid = event<{ orderId: number }>("orders.paid");
-  const storage = postgresStorage(live.url, { driver: postgres });
+  const storage = backendOf(postgresStorage(live.url, { driver: postgres }));
   await using outbox = createOutbox({ storage, receivers: [], events: [Paid] });
   await storage.migrate();
   await outbox.transaction((tx) => fire(tx, Paid({ orderId: 1 })));

@@ -5,6 +5,7 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { assertColumnsDocumented, removalScripts, sqlBlocks } from "../../support/documented_schema.ts";
 import { readText } from "../../support/source_files.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("the manual, on Postgres", () => {
   it("lists every table and column with its type, and has a valid example query", async () => {
@@ -41,7 +42,7 @@ describe("the manual, on Postgres", () => {
     await sql`create table orders (id bigint, status text, updated_at timestamptz)`;
     const before = await objects();
 
-    const storage = cleanup.adopt(postgresStorage(database.url, { schema }), (storage) => storage.close());
+    const storage = backendOf(cleanup.adopt(postgresStorage(database.url, { schema }), (storage) => storage.close()));
     await storage.migrate();
     await sql.unsafe(storage.rolesScript()!);
     const [createTrigger] = sqlBlocks(readText("docs/guides/fire-from-sql.md"));

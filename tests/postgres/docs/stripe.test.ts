@@ -10,6 +10,7 @@ import { examples } from "../../support/doc_examples.ts";
 import { writeModule } from "../../support/doc_module.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const SECRET = "whsec_test";
 
@@ -40,7 +41,7 @@ async function start(cleanup: AsyncDisposableStack) {
         .status;
     },
     async state() {
-      const [reminder] = await outbox.storage.findDeliveries({});
+      const [reminder] = await backendOf(outbox.storage).findDeliveries({});
       return [(await sql`select * from updates`).length, reminder!.status];
     },
   };

@@ -4,6 +4,7 @@ import postgres, { type TransactionSql } from "postgres";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("an event fired in a rolled-back driver savepoint triggers nothing", async () => {
   const { url } = postgresUrls()[0]!;
@@ -24,7 +25,7 @@ it("an event fired in a rolled-back driver savepoint triggers nothing", async ()
       }).catch(() => {});
       await client.savepoint(() => fire(tx, Happened({ n: 3 })));
     });
-    const names = await outbox.storage.findEvents({});
+    const names = await backendOf(outbox.storage).findEvents({});
     assert.deepEqual(names.map(({ payload }) => JSON.parse(payload).n).sort(), [1, 3]);
     assert.deepEqual(ran.sort(), [1, 3]);
   } finally {

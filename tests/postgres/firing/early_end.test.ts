@@ -8,6 +8,7 @@ import { newBunSql } from "../../support/bun_sql.ts";
 import { thisRuntime } from "../../support/processes.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Happened = event("test.happened");
 const { url } = postgresUrls()[0]!;
@@ -16,7 +17,7 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
   await using place = await freshSchema(url);
   const pool = new Pool({ connectionString: url, max: 1, options: "-c client_min_messages=error" });
   await using _ = { [Symbol.asyncDispose]: () => pool.end() };
-  const storage = postgresStorage(pool, { schema: place.schema });
+  const storage = backendOf(postgresStorage(pool, { schema: place.schema }));
   await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
   await storage.migrate();
   await pool.query("create temporary table orders (id int)");
@@ -61,7 +62,7 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
 
 it("pg: a COMMIT resolves only if the joined transaction was stored whole", async () => {
   await using place = await freshSchema(url);
-  const storage = postgresStorage(url, { schema: place.schema });
+  const storage = backendOf(postgresStorage(url, { schema: place.schema }));
   await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
   await storage.migrate();
   const client = new Client({ connectionString: url, options: "-c client_min_messages=error" });
@@ -115,7 +116,7 @@ it("every join of a transaction works until it ends, and none in the connection'
   await using place = await freshSchema(url);
   const pool = new Pool({ connectionString: url, max: 2 });
   await using _ = { [Symbol.asyncDispose]: () => pool.end() };
-  const storage = postgresStorage(pool, { schema: place.schema });
+  const storage = backendOf(postgresStorage(pool, { schema: place.schema }));
   await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
   await storage.migrate();
   const client = await pool.connect();
@@ -157,7 +158,7 @@ for (const [version, postgres] of Object.entries(drivers)) {
     await using place = await freshSchema(url);
     const sql = postgres(url, { max: 2, onnotice: () => {} });
     await using _ = { [Symbol.asyncDispose]: () => sql.end({ timeout: 1 }) };
-    const storage = postgresStorage(sql, { schema: place.schema });
+    const storage = backendOf(postgresStorage(sql, { schema: place.schema }));
     await using outbox = createOutbox({ storage, receivers: [], events: [Happened] });
     await storage.migrate();
     const run = (end: (trx: TransactionSql) => Promise<unknown>) =>

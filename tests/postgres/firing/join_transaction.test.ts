@@ -8,12 +8,12 @@ import {
   createOutbox,
   currentScope,
   DatabaseUnreachable,
-  drainOutbox,
   event,
   fire,
   joinTransaction,
   receiver,
 } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { freshSchema, postgresUrls, temporaryFile } from "../../support/databases.ts";
@@ -21,6 +21,7 @@ import { startHrana } from "../../support/hrana_server.ts";
 import { startProcess } from "../../support/processes.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("placed");
 
@@ -90,8 +91,8 @@ describe("firing in a transaction that other code commits", () => {
   it("runs a transaction's receivers together, even if it fires during a poll", async () => {
     await using app = await application(1);
     const lookups: (number | undefined)[] = [];
-    const findEvents = app.storage.findEvents.bind(app.storage);
-    app.storage.findEvents = (filter) => (lookups.push(filter.ids?.length), findEvents(filter));
+    const findEvents = backendOf(app.storage).findEvents.bind(app.storage);
+    backendOf(app.storage).findEvents = (filter) => (lookups.push(filter.ids?.length), findEvents(filter));
     await app.request(async (client) => {
       await app.place(1)(client);
       await waitFor(() => app.pool.waitingCount > 0, { what: "a poll" });
@@ -104,8 +105,8 @@ describe("firing in a transaction that other code commits", () => {
   it("wakes the relays without a lookup if no receiver depends on the commit", async () => {
     await using app = await application(1);
     const calls: string[] = [];
-    app.storage.findEvents = () => (calls.push("lookup"), Promise.resolve([]));
-    app.storage.wake = () => (calls.push("wake"), Promise.resolve());
+    backendOf(app.storage).findEvents = () => (calls.push("lookup"), Promise.resolve([]));
+    backendOf(app.storage).wake = () => (calls.push("wake"), Promise.resolve());
     const outbox = app.use(createOutbox({ storage: app.storage, receivers: [receiver(Placed, "bill", () => {})] }));
     await app.request((client) => fire(joinTransaction(outbox, client), Placed({ id: 1 })));
     await outbox.close();
@@ -199,14 +200,14 @@ describe("firing in a transaction that other code commits", () => {
   for (const error of [new DatabaseUnreachable("find events", "test", new Error("down")), new Error("cancelled")]) {
     it(`retries the lookup after ${error.name}`, async () => {
       await using app = await application(1);
-      const { findEvents } = app.storage;
-      app.storage.findEvents = () => {
-        app.storage.findEvents = findEvents;
+      const { findEvents } = backendOf(app.storage);
+      backendOf(app.storage).findEvents = () => {
+        backendOf(app.storage).findEvents = findEvents;
         return Promise.reject(error);
       };
       await app.request(app.place(1));
       await app.until(1);
-      assert.equal(app.storage.findEvents, findEvents);
+      assert.equal(backendOf(app.storage).findEvents, findEvents);
     });
   }
 
@@ -214,6 +215,6 @@ describe("firing in a transaction that other code commits", () => {
     await using app = await application(1);
     const ended = await app.request((client) => Promise.resolve(joinTransaction(app.outbox, client)));
     await app.request(() => assert.rejects(fire(ended, Placed({ id: 1 })), /has ended/));
-    assert.deepEqual(await app.storage.findEvents({}), []);
+    assert.deepEqual(await backendOf(app.storage).findEvents({}), []);
   });
 });

@@ -19,6 +19,7 @@ import { timingOut } from "../../support/manual_time.ts";
 import { closing, type OpenStorage, postgresSetups, runOn } from "../../support/postgres_setups.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 
@@ -26,11 +27,13 @@ const setups: Record<string, (url: string, schema: string) => OpenStorage> = {
   "a pool of pg": postgresSetups["a pool of pg"]!,
   "a client of postgres.js 3": postgresSetups["a client of postgres.js 3"]!,
   "a URL with postgres.js 4": (url, schema) =>
-    closing(postgresStorage(url, { schema, driver: postgresJsVersions["postgres.js 4"], maxConnections: 6 })),
+    closing(
+      backendOf(postgresStorage(url, { schema, driver: postgresJsVersions["postgres.js 4"], maxConnections: 6 })),
+    ),
 };
 if ("Bun" in globalThis) {
   setups["a factory of Bun.sql"] = (url, schema) =>
-    closing(postgresStorage((options) => newBunSql(url, options), { schema, maxConnections: 6 }));
+    closing(backendOf(postgresStorage((options) => newBunSql(url, options), { schema, maxConnections: 6 })));
 }
 
 for (const [name, open] of Object.entries(setups)) {

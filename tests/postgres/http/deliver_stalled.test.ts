@@ -6,7 +6,7 @@ import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
@@ -34,10 +34,10 @@ for (const { version, url } of postgresUrls()) {
         await storage.migrate();
         let claims = 0;
         let ended = 0;
-        const stalling: Storage = new Proxy(storage as Storage, {
+        const stalling: Backend = new Proxy(storage as Backend, {
           get(target, verb) {
             if (verb === "claim") {
-              return (...request: Parameters<Storage["claim"]>) => {
+              return (...request: Parameters<Backend["claim"]>) => {
                 claims++;
                 proxy.stall();
                 void timeout.hang();

@@ -16,6 +16,7 @@ import { newBunSql } from "../../support/bun_sql.ts";
 import { postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
 import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgresjs.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrlsOfOtherDrivers().at(-1)!;
 
@@ -249,7 +250,7 @@ for (const [version, driver] of Object.entries(postgresJsVersions) as [PostgresJ
   setups[`a URL with ${version}`] = {
     connect: (url) => ({
       ...shared(url),
-      storage: (schema) => postgresStorage(url, { schema, driver, maxConnections }),
+      storage: (schema) => backendOf(postgresStorage(url, { schema, driver, maxConnections })),
     }),
     cases,
   };
@@ -264,7 +265,7 @@ for (const [name, config] of Object.entries({ pg: {}, "pg with pipeline: true": 
   setups[`a factory of ${name}`] = {
     connect: (url) => ({
       ...shared(url),
-      storage: (schema) => postgresStorage(factoryFor(url), { schema, maxConnections }),
+      storage: (schema) => backendOf(postgresStorage(factoryFor(url), { schema, maxConnections })),
     }),
     cases: exactlyOnceCases,
   };
@@ -277,7 +278,7 @@ if ("Bun" in globalThis) {
   setups["a factory of Bun.sql"] = {
     connect: (url) => ({
       ...shared(url),
-      storage: (schema) => postgresStorage((options) => newBunSql(url, options), { schema, maxConnections }),
+      storage: (schema) => backendOf(postgresStorage((options) => newBunSql(url, options), { schema, maxConnections })),
     }),
     cases,
   };

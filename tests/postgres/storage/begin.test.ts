@@ -7,6 +7,7 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { describeFailedBegin } from "../../suite/storage/postgres_begin.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { postgresWire } from "../../support/postgres_wire.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Paid = event<null>("order.paid");
 const AWKWARD = String.raw`$1 it's "$2" \' $& é; --`;
@@ -30,11 +31,11 @@ it("pg takes three round trips for a write that commits once, whatever the schem
   await outbox.storage.migrate();
   await outbox.transaction((tx) => fire(tx, Paid(null)));
   const receivers = [{ key: "book", leaseMs: 600_000 }];
-  const [claimed] = await outbox.storage.claim({ worker: AWKWARD, limit: 1, receivers });
+  const [claimed] = await backendOf(outbox.storage).claim({ worker: AWKWARD, limit: 1, receivers });
 
   // A success that is not kept needs no new timestamp, however slow this machine is.
   const forgotten = { kind: "succeeded", isForgotten: true } as const;
-  const storage = postgresStorage(pool, { schema: AWKWARD });
+  const storage = backendOf(postgresStorage(pool, { schema: AWKWARD }));
   const opened = await storage.acknowledgeAll([claimed!.fence], { timeoutMs: 60_000, success: forgotten });
   await opened!.tx.client.query("select 1");
   assert.equal(await opened!.finish(forgotten), "applied");

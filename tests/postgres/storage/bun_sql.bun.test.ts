@@ -6,6 +6,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type BunSql, newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema, postgresUrls, temporaryFile } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const Placed = event<Record<string, never>>("orders.placed");
@@ -58,7 +59,7 @@ describe("Bun.sql transactions", () => {
       assert.deepEqual(await shop.counts(), { orders: 0, events: 0 });
       await shop.place(() => {});
       await deliverPending(shop.outbox);
-      const [delivery] = await shop.outbox.storage.findDeliveries({});
+      const [delivery] = await backendOf(shop.outbox.storage).findDeliveries({});
       assert.notEqual(delivery!.status, "succeeded");
       assert.match(String(delivery!.lastError), /has not run/);
     });
@@ -162,7 +163,7 @@ describe("Bun.sql clients", () => {
   it("have an address without the password", () => {
     const { host } = new URL(url);
     assert.equal(
-      postgresStorage(newBunSql(`postgres://app:secret@${host}/shop`)).address,
+      backendOf(postgresStorage(newBunSql(`postgres://app:secret@${host}/shop`))).address,
       `postgres://app@${host}/shop`,
     );
   });
@@ -170,7 +171,7 @@ describe("Bun.sql clients", () => {
   it("are rejected when they are the wrong kind of handle, or not for Postgres", async () => {
     await using shop = await openShop();
     assert.throws(() => postgresStorage(newBunSql("sqlite://:memory:")), /Bun.sql client for sqlite/);
-    assert.throws(() => shop.outbox.storage.join(shop.sql), /Cannot join this Bun.sql client/);
+    assert.throws(() => backendOf(shop.outbox.storage).join(shop.sql), /Cannot join this Bun.sql client/);
     await shop.sql.begin((tx) => assert.throws(() => postgresStorage(tx), /pass the SQL client itself/));
     using reserved = await shop.sql.reserve();
     assert.throws(() => postgresStorage(reserved), /pass the SQL client itself/);

@@ -8,6 +8,7 @@ import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { StoppedClock } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 function isSharedTimerSet(): boolean {
   const { clearTimeout } = nativeTimers;
@@ -31,7 +32,7 @@ for (const when of ["before", "after"]) {
     const connectionString = Object.assign(new URL(url), { username: role, password: "test" }).href;
     const pool = stack.adopt(new Pool({ connectionString }), (pool) => pool.end());
     stack.use(new StoppedClock());
-    const storage = postgresStorage(pool);
+    const storage = backendOf(postgresStorage(pool));
 
     const request = storage.transaction(() => Promise.resolve("done"));
     await waitFor(() => logs.lines("warning").some((line) => line.includes("53300")), { what: "a refusal" });

@@ -29,7 +29,7 @@ for (const { version, url } of postgresUrls()) {
       nextDueInOrder: (storage) => storage.nextDueInOrder(receivers),
       endStalled: (storage) => storage.endStalled(Object.fromEntries(keys.map((key) => [key, 60_000]))),
       nextDue: (storage) => storage.nextDue(keys),
-      unlistedReceivers: (storage) => storage.strangers([], 1000),
+      unlistedReceivers: (storage) => storage.unlistedReceivers([], 1000),
       health: (storage) => storage.health(),
     };
     const costs = async () => {

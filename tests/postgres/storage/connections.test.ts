@@ -14,6 +14,7 @@ import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { SESSION_ENDED } from "../../support/database_errors.ts";
 import { MAY_SKIP_FLUSH } from "../../../src/storage/postgres/statements/fragments/session.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const show = {
   name: "show",
@@ -71,10 +72,10 @@ for (const { version, url } of postgresUrls()) {
 
   it(`only a long run of plain claims commits asynchronously, Postgres ${version}`, async () => {
     const asked: string[] = [];
-    const storage = postgresStorage((options) => {
+    const storage = backendOf(postgresStorage((options) => {
       asked.push(options.options ?? "");
       return postgres(url, { ...options, onnotice: () => {} });
-    }, { schema: "nowhere" });
+    }, { schema: "nowhere" }));
     const asynchronous = () => asked.filter((options) => options.includes(MAY_SKIP_FLUSH)).length;
     const receivers = [{ key: "a", leaseMs: 1000 }];
     const claimUpToThreshold = async () => {
@@ -226,9 +227,9 @@ for (const { version, url } of postgresUrls()) {
 it("reveals no part of a password containing a slash", () => {
   const url = "postgres://somebody:12/secret@127.0.0.1/shop";
   for (const factory of Object.values(ofEachPostgresJs((postgres) => () => postgres(url)))) {
-    assert.equal(postgresStorage<unknown>(factory as () => never).address, "postgres://127.0.0.1/shop");
+    assert.equal(backendOf(postgresStorage<unknown>(factory as () => never)).address, "postgres://127.0.0.1/shop");
   }
-  assert.equal(postgresStorage(new Pool({ connectionString: url })).address, "postgres://127.0.0.1/shop");
+  assert.equal(backendOf(postgresStorage(new Pool({ connectionString: url }))).address, "postgres://127.0.0.1/shop");
 });
 
 it("names the database that a pg pool takes from the environment", () => {
@@ -236,8 +237,11 @@ it("names the database that a pg pool takes from the environment", () => {
   const previous = { ...process.env };
   Object.assign(process.env, variables);
   try {
-    assert.equal(postgresStorage(new Pool()).address, "postgres://app@127.0.0.1:1/shop");
-    assert.equal(postgresStorage(new Pool({ port: 2, database: "crm" })).address, "postgres://app@127.0.0.1:2/crm");
+    assert.equal(backendOf(postgresStorage(new Pool())).address, "postgres://app@127.0.0.1:1/shop");
+    assert.equal(
+      backendOf(postgresStorage(new Pool({ port: 2, database: "crm" }))).address,
+      "postgres://app@127.0.0.1:2/crm",
+    );
   } finally {
     for (const name of Object.keys(variables)) {
       if (previous[name] === undefined) delete process.env[name];
@@ -248,7 +252,7 @@ it("names the database that a pg pool takes from the environment", () => {
 
 it("a pg connection lost right after connecting does not crash the process", async () => {
   const pool = new Pool({ connectionString: postgresUrls()[0]!.url });
-  const storage = postgresStorage(pool);
+  const storage = backendOf(postgresStorage(pool));
   // On checkout the pool removes its listener before the caller can add one.
   let listeners: number | undefined;
   pool.on("acquire", (connection) => queueMicrotask(() => listeners ??= connection.listenerCount("error")));
@@ -265,7 +269,7 @@ it("names the address without the password when nothing answers", async () => {
     "pg": () => new Pool({ connectionString: url }),
   };
   for (const factory of Object.values(factories)) {
-    const storage = postgresStorage<unknown>(factory as () => never);
+    const storage = backendOf(postgresStorage<unknown>(factory as () => never));
     for (
       const attempt of [
         () => storage.health(),
@@ -294,7 +298,7 @@ it("passes on the application's own connection error without replacing the pool"
   };
   for (const [name, make] of Object.entries(factories)) {
     let made = 0;
-    const storage = postgresStorage<unknown>(((options: object) => (made++, make(options))) as never);
+    const storage = backendOf(postgresStorage<unknown>(((options: object) => (made++, make(options))) as never));
     const refused = Object.assign(new Error("redis is away"), { code: "ECONNREFUSED" });
     const before = made;
     const failing = () => Promise.reject(refused);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { WorkFailed } from "../../../src/errors.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { anEvent, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsDrivers } from "../../support/postgresjs.ts";

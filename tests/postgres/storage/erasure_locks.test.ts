@@ -58,7 +58,7 @@ for (const { version, url } of postgresUrls()) {
       const { storage } = given;
       const message = { consumer: "billing", messageId: "1", topic: "users", version: 1, key: "zoe" };
       const asDead = { attempts: 1, maxAttempts: 1, reason: "permanent", error: "no" } as const;
-      await storage.inbox.bury({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
+      await storage.inbox.deadLetter({ ...message, body: new Uint8Array(1), headers: {} }, asDead);
       await storage.transaction((tx) => storage.inbox.rank(tx, message, 1n));
       const outbox = createOutbox({ storage, receivers: [] });
       await given.begin(async (client) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { dead } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -16,11 +16,11 @@ async function oneDead(given: GivenSchema): Promise<string> {
 
 const prune = (given: GivenSchema) =>
   given.storage.operations.prune({
-    arm: "ordinary",
+    rule: "ordinary",
     retentionMs: 0,
     maxRows: 100,
     maxEvents: 100,
-    stopping: [],
+    blockingReceivers: [],
     after: "",
   });
 
@@ -55,7 +55,7 @@ for (const { version, url } of postgresUrls()) {
       let reopened: Promise<number> | undefined;
       await given.begin(async (client) => {
         await given.say(client, `select 1 from ${given.table("deliveries")} for no key update`);
-        reopened = completeStorage(given.storage).operations.reopenOrphans([id]);
+        reopened = backendOf(given.storage).operations.reopenOrphans([id]);
         await waitFor(() => hasLockWaiter(given), { what: "the reopening to wait for its row" });
         assert.deepEqual(await prune(given), { events: 0, deliveries: 0, next: null });
       });

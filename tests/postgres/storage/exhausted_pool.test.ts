@@ -7,6 +7,7 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { timingOut } from "../../support/manual_time.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 
@@ -41,7 +42,7 @@ it("a request names the shared pool when the application holds all of it", async
   const { url } = stack.use(await freshDatabase());
   const pool = stack.adopt(new Pool({ connectionString: url, max: 1 }), (pool) => pool.end());
   stack.adopt(await pool.connect(), (client) => client.release());
-  const storage = stack.adopt(postgresStorage(pool), (storage) => storage.close());
+  const storage = backendOf(stack.adopt(postgresStorage(pool), (storage) => storage.close()));
   await assert.rejects(timingOut(storage.health()), /every connection of the shared pool is in use.*lower concurrency/);
 });
 

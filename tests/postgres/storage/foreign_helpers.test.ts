@@ -4,6 +4,7 @@ import type { Sql, TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 
@@ -27,7 +28,7 @@ async function stored(driver: typeof postgresJsVersions["postgres.js 3"], write:
   await using place = await freshSchema(url);
   const { schema, sql } = place;
   await sql`create table ${sql(schema)}.notes (data jsonb)`;
-  const storage = postgresStorage(url, { schema, driver });
+  const storage = backendOf(postgresStorage(url, { schema, driver }));
   await using _ = { [Symbol.asyncDispose]: () => storage.close() };
   await storage.transaction(async ({ client }) => {
     await client.unsafe(`set local search_path = ${schema}`);

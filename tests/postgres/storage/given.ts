@@ -9,7 +9,7 @@ import { Migrator } from "../../../src/storage/postgres/migrations/migrator.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import type { ClaimedDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent, range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
@@ -40,7 +40,7 @@ export function migratorOf(schema: string, lockTimeoutMs?: number, more: readonl
   return new Migrator(schema, statementsOf(schema), lockTimeoutMs, [...migrationsOf(schema), ...more]);
 }
 
-/** `Storage.listen`, with what no storage option sets: the timings, and the channel. */
+/** `Backend.listen`, with what no storage option sets: the timings, and the channel. */
 export function listenTo(
   connections: Connections<unknown>,
   schema: string,
@@ -54,7 +54,7 @@ export function listenTo(
 export class GivenSchema implements AsyncDisposable {
   readonly place: FreshSchema;
   readonly driver: DriverName;
-  readonly storage: Storage;
+  readonly storage: Backend;
   readonly #sql: Sql | undefined;
   readonly #pool: Pool | undefined;
 
@@ -64,7 +64,9 @@ export class GivenSchema implements AsyncDisposable {
     const { url, schema } = place;
     if (driver === "pg") this.#pool = new Pool({ connectionString: url, max });
     else this.#sql = postgresJsVersions[driver](url, { max, onnotice: () => {} });
-    this.storage = this.#pool ? postgresStorage(this.#pool, { schema }) : postgresStorage(this.#sql!, { schema });
+    this.storage = this.#pool
+      ? backendOf(postgresStorage(this.#pool, { schema }))
+      : backendOf(postgresStorage(this.#sql!, { schema }));
   }
 
   static async migrated(url: string, driver: DriverName, max = 4): Promise<GivenSchema> {

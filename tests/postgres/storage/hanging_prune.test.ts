@@ -4,7 +4,7 @@ import { Pool } from "pg";
 import postgres from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
@@ -70,7 +70,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       const receivers = [receiver(Placed, "stock", ({ n }) => ran.push(n))];
       const settings = { poll: { milliseconds: 20 }, pruneEvery: { milliseconds: 50 } };
       await using outbox = createOutbox({
-        storage: withVerbs<Storage>(storage, { operations }),
+        storage: withVerbs<Backend>(storage, { operations }),
         receivers,
         settings,
       });
@@ -105,7 +105,7 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       };
       const operations = withVerbs<StorageOperations>(storage.operations, { prune });
       await using outbox = createOutbox({
-        storage: withVerbs<Storage>(storage, { operations }),
+        storage: withVerbs<Backend>(storage, { operations }),
         receivers: [receiver(Placed, "stock", () => {})],
         settings: { poll: { milliseconds: 20 }, pruneEvery: { milliseconds: 50 } },
       });

@@ -8,6 +8,7 @@ import { onOrder, order } from "../../suite/outbox/samples.ts";
 import { freshSchema, postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const { version, url } of postgresUrlsOfOtherDrivers()) {
   it(`relays write heartbeats, and deliver without the privilege to (Postgres ${version})`, async () => {
@@ -17,7 +18,7 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
     const owner = stack.use(createOutbox({ storage: postgresStorage(sql, { schema }), receivers: [] }));
     await owner.storage.migrate();
     const roles = `${schema}_relay, ${schema}_producer`;
-    await sql.unsafe(`${owner.storage.rolesScript()} revoke all on ${schema}.heartbeats from ${roles}`);
+    await sql.unsafe(`${backendOf(owner.storage).rolesScript()} revoke all on ${schema}.heartbeats from ${roles}`);
     stack.defer(async () => void await sql.unsafe(`drop owned by ${roles}; drop role ${roles}`));
     const client = stack.adopt(postgres(url, { connection: { role: `${schema}_relay` } }), (one) => one.end());
     let delivered = 0;
@@ -25,7 +26,7 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
     const restricted = stack.use(createOutbox({ storage: postgresStorage(client, { schema }), receivers }));
 
     const relays = [stack.use(await startRelay(owner)), stack.use(await startRelay(restricted))];
-    const count = async () => (await owner.storage.heartbeats!.read())!.length;
+    const count = async () => (await backendOf(owner.storage).heartbeats!.read())!.length;
     await waitFor(async () => /could not write a heartbeat .*42501/.test(logs.everything) && await count() === 1, {
       what: "both relays to try a heartbeat",
     });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { assertKeeps, assertShrinks, burst, trickle } from "../../suite/storage/idle_connections.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
@@ -10,7 +10,7 @@ import { postgresSetups } from "../../support/postgres_setups.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { waitFor } from "../../support/wait_for.ts";
 
-type Setup = (url: string, schema: string) => Storage;
+type Setup = (url: string, schema: string) => Backend;
 
 /** Opens a storage whose sessions can be told from those of other tests. */
 async function open(stack: AsyncDisposableStack, setup: Setup) {
@@ -47,8 +47,9 @@ it("closes a burst's connections by the driver's timers, and still listens", asy
 });
 
 const OWN_TIMEOUTS: Record<string, Setup> = {
-  "zero in a URL": (url) => postgresStorage(`${url}&idle_timeout=0`),
-  "before a factory's options": (url) => postgresStorage((options) => postgres(url, { idle_timeout: 900, ...options })),
+  "zero in a URL": (url) => backendOf(postgresStorage(`${url}&idle_timeout=0`)),
+  "before a factory's options": (url) =>
+    backendOf(postgresStorage((options) => postgres(url, { idle_timeout: 900, ...options }))),
   ..."Bun" in globalThis && {
     "zero in Bun.sql": (url: string) => postgresStorage((options) => newBunSql(url, { idleTimeout: 0, ...options })),
   },
@@ -70,7 +71,7 @@ it("follows the application's idle timeout: postgres.js 4", async () => {
 
 it("leaves a shared client's connections open", async () => {
   await using stack = new AsyncDisposableStack();
-  const shared: Setup = (url) => postgresStorage(stack.adopt(postgres(url), (sql) => sql.end()));
+  const shared: Setup = (url) => backendOf(postgresStorage(stack.adopt(postgres(url), (sql) => sql.end())));
   const { storage, sessions } = await open(stack, shared);
   await assertKeeps(storage, sessions);
 });

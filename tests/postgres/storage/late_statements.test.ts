@@ -39,7 +39,7 @@ for (const { version, url } of postgresUrls()) {
         const tx = await given.begin((client) => Promise.resolve(given.storage.join(client)));
         await given.begin(async (client) => {
           await given.note(client, "bystander");
-          await tx.doom();
+          await tx.markRollbackOnly();
         });
         assert.deepEqual(await given.notes(), ["bystander"]);
       });

@@ -4,7 +4,7 @@ import postgres from "postgres4";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { NewDelivery } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent, dead, range, released, succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -16,48 +16,54 @@ const SETTLED_PLAN = 7;
 
 const receivers = [{ key: "stock.reserve", leaseMs: 60_000 }];
 
-async function fire(storage: Storage, count: number, fields: Partial<NewDelivery>, dedupes = false): Promise<void> {
+async function fire(storage: Backend, count: number, fields: Partial<NewDelivery>, dedupes = false): Promise<void> {
   const events = range(count).map(() => anEvent(dedupes ? { dedupeKey: crypto.randomUUID() } : {}));
   const newDeliveries = events.map((event) => aDelivery(event, { receiverKey: "stock.reserve", ...fields }));
   await storage.transaction((tx) => storage.append(tx, events, newDeliveries));
 }
 
-async function claimAndSettle(storage: Storage, settlement: Settlement): Promise<void> {
+async function claimAndSettle(storage: Backend, settlement: Settlement): Promise<void> {
   await fire(storage, 1, {});
   const rows = await storage.claim({ worker: "relay", receivers, limit: 1 });
   await storage.settle(rows.map(({ fence }) => ({ fence, settlement })));
 }
 
-async function requeue(storage: Storage): Promise<void> {
+async function requeue(storage: Backend): Promise<void> {
   await claimAndSettle(storage, dead());
   const [row] = await storage.findDeliveries({ receiverKey: "stock.reserve" });
   await storage.operations.requeue([row!.id]);
 }
 
-async function cancel(storage: Storage): Promise<void> {
+async function cancel(storage: Backend): Promise<void> {
   await fire(storage, 1, {});
   const ids = await storage.operations.cancellable({ receiverKeys: ["stock.reserve"], limit: 10 });
   await storage.operations.cancel(ids, "no longer wanted");
 }
 
-async function replay(storage: Storage): Promise<void> {
+async function replay(storage: Backend): Promise<void> {
   await claimAndSettle(storage, succeeded);
   const [event] = await storage.findEvents({});
   await storage.reopen([{ eventId: event!.id, deliveries: [aDelivery(event!, { receiverKey: "stock.reserve" })] }]);
 }
 
-async function prune(storage: Storage): Promise<void> {
+async function prune(storage: Backend): Promise<void> {
   await claimAndSettle(storage, succeeded);
-  await storage.operations.prune({ arm: "ordinary", retentionMs: 0, maxRows: 100, maxEvents: 100, stopping: [] });
+  await storage.operations.prune({
+    rule: "ordinary",
+    retentionMs: 0,
+    maxRows: 100,
+    maxEvents: 100,
+    blockingReceivers: [],
+  });
 }
 
-async function acknowledge(storage: Storage): Promise<void> {
+async function acknowledge(storage: Backend): Promise<void> {
   await fire(storage, 1, {});
   const [row] = await storage.claim({ worker: "relay", receivers, limit: 1 });
   await (await storage.acknowledge(row!.fence, { timeoutMs: 30_000 }))!.finish(succeeded);
 }
 
-const verbs: Record<string, (storage: Storage) => Promise<unknown>> = {
+const verbs: Record<string, (storage: Backend) => Promise<unknown>> = {
   "a fire": (storage) => fire(storage, 1, {}),
   "a fire for an ordered receiver": (storage) => fire(storage, 1, { orderKey: "order-1" }),
   "a fire that fans out": (storage) => fire(storage, 1, { target: crypto.randomUUID() }),
@@ -79,9 +85,9 @@ for (const { version, url } of postgresUrls()) {
       it(name, async () => {
         await using place = await freshSchema(url);
         const sql = postgres(url, { max: 4, onnotice: () => {} });
-        const storage = postgresStorage((more) => postgres(url, { ...more, onnotice: () => {} }), {
+        const storage = backendOf(postgresStorage((more) => postgres(url, { ...more, onnotice: () => {} }), {
           schema: place.schema,
-        });
+        }));
         await storage.migrate();
         for (let n = 0; n < SETTLED_PLAN; n++) await verb(storage);
         for (const [i, table] of ORDER.entries()) {

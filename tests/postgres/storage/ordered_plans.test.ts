@@ -6,6 +6,7 @@ import { succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -37,7 +38,7 @@ for (const { version, url } of postgresUrls()) {
       it(`a claim reads few rows, only through indexes, with ${shape}`, async () => {
         await using place = await isolatedSchema(url);
         const { schema, sql } = place;
-        const storage = postgresStorage(sql, { schema });
+        const storage = backendOf(postgresStorage(sql, { schema }));
         await storage.migrate();
         await sql.unsafe(`analyze ${schema}.deliveries`);
         await sql.unsafe(`

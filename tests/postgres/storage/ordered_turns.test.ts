@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import postgres from "postgres4";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor, withinHangLimit } from "../../support/wait_for.ts";
@@ -11,7 +12,7 @@ import { GivenSchema } from "./given.ts";
 const LOCK = 20_260_101;
 
 /** Claims heads of the key's receiver, and gives the events' ids. */
-async function heads(storage: Storage, worker: string, within?: StorageTransaction): Promise<string[]> {
+async function heads(storage: Backend, worker: string, within?: StorageTransaction): Promise<string[]> {
   const receivers = [{ key: "stock.reserve", leaseMs: 60_000, blocksOnDead: false, keys: [] }];
   const { rows } = await storage.claimOrdered({ worker, receivers, limit: 10, window: 100 }, within);
   return rows.map(({ event }) => event.id);
@@ -60,8 +61,8 @@ for (const { version, url } of postgresUrls()) {
         onnotice: () => {},
         connection: { application_name: "paused" },
       });
-      const slow = postgresStorage(paused, { schema: given.place.schema });
-      const fire = async (tx: Parameters<Storage["append"]>[0], key: string): Promise<string> => {
+      const slow = backendOf(postgresStorage(paused, { schema: given.place.schema }));
+      const fire = async (tx: Parameters<Backend["append"]>[0], key: string): Promise<string> => {
         const event = anEvent({ key });
         await given.storage.append(tx, [event], [aDelivery(event, { orderKey: key })]);
         return event.id;

@@ -12,6 +12,7 @@ import { range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresWire } from "../../support/postgres_wire.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const HOT = ["append_one", "mark_joined", "claim_of_one", "succeed_ahead"];
@@ -68,13 +69,17 @@ describe("a direct pg connection", () => {
       await using all = await warm(options);
       const { storage } = all.shop.outbox;
       await all.shop.placeJoined();
-      const claimed = await storage.claim({ worker: "w", limit: 2, receivers: [{ key: "bill", leaseMs: 600_000 }] });
+      const claimed = await backendOf(storage).claim({
+        worker: "w",
+        limit: 2,
+        receivers: [{ key: "bill", leaseMs: 600_000 }],
+      });
       // A success that is not kept needs no new timestamp, however slow this machine is.
       const success = { kind: "succeeded", isForgotten: true } as const;
       let sent: string[] = [];
       for (const { fence } of claimed) {
         all.sent.length = 0;
-        const opened = await storage.acknowledgeAll([fence], { timeoutMs: 60_000, success });
+        const opened = await backendOf(storage).acknowledgeAll([fence], { timeoutMs: 60_000, success });
         await opened!.tx.client.query("select 1");
         assert.equal(await opened!.finish(success), "applied");
         // The outbox may use the pool before and after the transaction, to follow up on the joined one.
@@ -109,7 +114,8 @@ describe("a direct pg connection", () => {
     await using all = await given();
     const checks = () => all.sent.filter((sql) => sql.startsWith("select pg_backend_pid()")).length;
     const { storage } = all.shop.outbox;
-    const claim = () => storage.claim({ worker: "w", limit: 1, receivers: [{ key: "none", leaseMs: 1_000 }] });
+    const claim = () =>
+      backendOf(storage).claim({ worker: "w", limit: 1, receivers: [{ key: "none", leaseMs: 1_000 }] });
     for (const _ of range(STATEMENTS_WORTH_A_CHECK)) await claim();
     assert.deepEqual([checks(), await preparedRuns(all.pool)], [0, {}]);
     for (const _ of range(3)) await claim();
@@ -160,7 +166,11 @@ describe("a direct pg connection", () => {
         client.release();
       }
       await all.pool.query("begin");
-      await all.shop.outbox.storage.claim({ worker: "w", limit: 1, receivers: [{ key: "bill", leaseMs: 1_000 }] });
+      await backendOf(all.shop.outbox.storage).claim({
+        worker: "w",
+        limit: 1,
+        receivers: [{ key: "bill", leaseMs: 1_000 }],
+      });
       const { rows } = await all.pool.query("show enable_seqscan");
       await all.pool.query("rollback");
       assert.deepEqual(rows, [{ enable_seqscan: "on" }]);
@@ -173,7 +183,7 @@ describe("a direct pg connection", () => {
     await all.shop.place();
     await assert.rejects(all.shop.deliver(), assert.AssertionError);
     assert.equal(
-      (await all.shop.outbox.storage.findDeliveries({})).filter(({ status }) => status === "dead").length,
+      (await backendOf(all.shop.outbox.storage).findDeliveries({})).filter(({ status }) => status === "dead").length,
       1,
     );
     assert.deepEqual(all.sent.filter((sql) => sql.includes("card 4242")), []);
@@ -182,7 +192,7 @@ describe("a direct pg connection", () => {
   it("keeps the digest of a target, which may be a person's address, out of SQL text", async () => {
     await using all = await warm();
     const target = "ada@example.com";
-    await all.shop.outbox.storage.targets!.claim({
+    await backendOf(all.shop.outbox.storage).targets!.claim({
       worker: "w",
       receiver: { key: "bill", isOrdered: false, blocksOnDead: false },
       leaseMs: 1_000,
@@ -367,11 +377,15 @@ for (const pipeline of [false, true]) {
       const { sql, schema } = all.place;
       const { storage } = all.shop.outbox;
       await all.shop.place();
-      const [claimed] = await storage.claim({ worker: "w", limit: 1, receivers: [{ key: "bill", leaseMs: 600_000 }] });
+      const [claimed] = await backendOf(storage).claim({
+        worker: "w",
+        limit: 1,
+        receivers: [{ key: "bill", leaseMs: 600_000 }],
+      });
       const counts = async () => [...await sql.unsafe(`table ${schema}.bills union all select from ${schema}.history`)];
       const before = await counts();
       await all.pool.query(await hiddenDrop(all.place));
-      const opened = await storage.acknowledgeAll([claimed!.fence], {
+      const opened = await backendOf(storage).acknowledgeAll([claimed!.fence], {
         timeoutMs: 60_000,
         success: { kind: "succeeded" },
       });

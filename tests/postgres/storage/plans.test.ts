@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { ClaimRequest } from "../../../src/storage/contract/storage.ts";
+import type { ClaimRequest } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";

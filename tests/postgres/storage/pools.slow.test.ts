@@ -8,6 +8,7 @@ import { describePools } from "../../suite/storage/postgres_pools.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { StoppedClock } from "../../support/manual_time.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const [driver, postgres] of Object.entries(postgresJsVersions)) describePools(driver, postgres);
 describePools("pg", (connectionString, options) => new Pool({ connectionString, ...options }));
@@ -25,7 +26,7 @@ it("does not repeat work that throws another connection's 53300", async () => {
   const refusal = Object.assign(new Error("too many clients"), { code: "53300" });
   let calls = 0;
   const work = () => ++calls === 1 ? Promise.reject(refusal) : Promise.resolve();
-  await assert.rejects(postgresStorage(place.sql).transaction(work), (error) => error === refusal);
+  await assert.rejects(backendOf(postgresStorage(place.sql)).transaction(work), (error) => error === refusal);
   assert.equal(calls, 1);
 });
 

@@ -4,11 +4,12 @@ import postgres, { type TransactionSql } from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { DatabaseUnreachable, WorkFailed } from "../../../src/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { GivenSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 const sqlOf = ({ client }: StorageTransaction): TransactionSql => client as TransactionSql;
@@ -120,7 +121,7 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
 
   it("its connection timeout counts as an outage", async () => {
     const sql = postgres(url, { max: 1 });
-    const storage = postgresStorage(sql);
+    const storage = backendOf(postgresStorage(sql));
     await sql.begin(async (busy) => {
       await busy`select 1`;
       // Set only now, because it also limits the wait for the first connection.
@@ -134,7 +135,7 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
   it("its statement timeout on an unresponsive server counts as an outage", async () => {
     await using proxy = await tcpProxy(url);
     const sql = postgres(proxy.url, { max: 1, cancel_timeout: 0.5 });
-    const storage = postgresStorage(sql);
+    const storage = backendOf(postgresStorage(sql));
     await sql`select 1`;
     // Set only now, because it also limits the time to connect.
     Object.assign(sql.options, { query_timeout: 0.5 });

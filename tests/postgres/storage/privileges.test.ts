@@ -19,6 +19,7 @@ import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { retriesWithoutPruning } from "../../suite/consuming/pruning.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Kept = event<null>("orders.kept");
 const Placed = event<{ n: number }>("orders.placed", { retention: "succeeded", key: ({ n }) => `order-${n}` });
@@ -131,7 +132,7 @@ for (const { version, url } of postgresUrls()) {
         consumers_seen: ["select", "insert", "update"],
       });
       await using outbox = given.asRole();
-      await retriesWithoutPruning(outbox.storage);
+      await retriesWithoutPruning(backendOf(outbox.storage));
     });
 
     it("the checked privileges suffice to deliver, dead-letter, prune and announce", async () => {
@@ -145,14 +146,17 @@ for (const { version, url } of postgresUrls()) {
       });
       const ran: number[] = [];
       await using outbox = given.asRole(ran);
-      assert.deepEqual(await outbox.storage.operations.missingRights({ prunes: true, ordered: false }), []);
+      assert.deepEqual(
+        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: false }),
+        [],
+      );
       await using relay = await startRelay(outbox);
       // Those that succeeded go, and the one that died stays.
-      await waitFor(async () => (await owner.storage.findEvents({})).length === 1, { what: "the prune" });
+      await waitFor(async () => (await backendOf(owner.storage).findEvents({})).length === 1, { what: "the prune" });
       assert.equal((await ready(outbox))[0], 200);
       assert.deepEqual(await relay.stop(), { succeeded: 2, dead: 1 });
-      await outbox.storage.operations.rememberSuccesses();
-      const { announced } = await owner.storage.operations.inspect();
+      await backendOf(outbox.storage).operations.rememberSuccesses();
+      const { announced } = await backendOf(owner.storage).operations.inspect();
       assert.deepEqual(announced.map(({ receiverKey }) => receiverKey), ["note"]);
       assert.ok(!logs.everything.includes("42501"), logs.everything);
     });
@@ -230,7 +234,10 @@ for (const { version, url } of postgresUrls()) {
         "this process may not select, insert and update ordered_turns, which a relay needs",
       ]);
       await given.say(findings[0]!.hint.replace("Grant it: ", ""));
-      assert.deepEqual(await outbox.storage.operations.missingRights({ prunes: true, ordered: true }), []);
+      assert.deepEqual(
+        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: true }),
+        [],
+      );
       await using owner = given.asOwner();
       await owner.transaction((tx) => fire(tx, Placed({ n: 1 })));
       assert.deepEqual(await deliverPending(outbox), { succeeded: 1 });
@@ -241,9 +248,14 @@ for (const { version, url } of postgresUrls()) {
       await using given = await Given.migrated(url);
       await given.granted({ ...needed, events: ["select"] });
       await using outbox = given.asRole();
-      assert.deepEqual(await outbox.storage.operations.missingRights({ prunes: false, ordered: false }), []);
       assert.deepEqual(
-        (await outbox.storage.operations.missingRights({ prunes: true, ordered: false })).map(({ what }) => what),
+        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: false, ordered: false }),
+        [],
+      );
+      assert.deepEqual(
+        (await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: false })).map((
+          { what },
+        ) => what),
         ["update and delete events"],
       );
     });
@@ -263,7 +275,7 @@ for (const { version, url } of postgresUrls()) {
       assert.ok(!logs.everything.includes("42501"), logs.everything);
       await using owner = given.asOwner();
       assert.deepEqual(await deliverPending(owner), { succeeded: 1 });
-      assert.equal((await owner.storage.findEvents({})).length, 2);
+      assert.equal((await backendOf(owner.storage).findEvents({})).length, 2);
     });
   });
 }

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import { choose } from "../../../src/storage/sql/prune.ts";
-import type { PruneArm } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/contract/operations.ts";
 import { createOutbox, pruneEvents } from "../../../mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
@@ -12,12 +12,12 @@ import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/sample
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";
 import { drivers, GivenSchema } from "./given.ts";
 
-const arms = Object.keys(ofArm) as PruneArm[];
+const arms = Object.keys(ofArm) as PruneRule[];
 const later = () => BigInt(Date.now() + 100 * 86_400_000) * 1000n;
 
-/** Fires an event matching a prune arm, and marks its deliveries succeeded. */
-async function paid(storage: Storage, arm: PruneArm, keys: readonly string[]): Promise<string> {
-  const event = anEvent(ofArm[arm]);
+/** Fires an event matching a prune rule, and marks its deliveries succeeded. */
+async function paid(storage: Backend, rule: PruneRule, keys: readonly string[]): Promise<string> {
+  const event = anEvent(ofArm[rule]);
   const newDeliveries = keys.map((receiverKey) => aDelivery(event, { receiverKey }));
   await storage.transaction((tx) => storage.append(tx, [event], newDeliveries));
   const receivers = keys.map((key) => ({ key, leaseMs: 60_000 }));
@@ -32,16 +32,16 @@ for (const { version, url } of postgresUrls()) {
       await using given = await GivenSchema.migrated(url, driver);
       const { storage } = given;
       const keys = ["a", "b", "c", "d", "e"];
-      for (const arm of arms) {
+      for (const rule of arms) {
         for (const maxRows of [100, 3]) {
-          const id = await paid(storage, arm, keys);
-          const asked = request(arm, { maxRows });
+          const id = await paid(storage, rule, keys);
+          const asked = request(rule, { maxRows });
           const candidates = await storage.operations.pruneCandidates!(asked, later());
           const choice = choose(candidates, asked);
           assert.deepEqual([choice.ids, choice.part], [[id], maxRows === 3 ? 3 : null]);
           await storage.reopen([{ eventId: id, deliveries: [aDelivery({ id }, { receiverKey: "c" })] }]);
           const batch = await pruneAmong(storage, candidates, asked, later());
-          assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${arm}, ${maxRows} rows`);
+          assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${rule}, ${maxRows} rows`);
           assert.equal((await storage.findDeliveries({ eventId: id })).length, 5);
           // The cursor moves past it.
           assert.notEqual(batch.next, "");
@@ -61,7 +61,7 @@ for (const { version, url } of postgresUrls()) {
       const candidates = await storage.operations.pruneCandidates!(asked, later());
       const choice = choose(candidates, asked);
       assert.deepEqual(choice.ids, [id]);
-      const stopped = { ...asked, stopping: ["b"] };
+      const stopped = { ...asked, blockingReceivers: ["b"] };
       const { events, deliveries } = await pruneAmong(storage, candidates, stopped, later());
       assert.deepEqual([events, deliveries], [0, 0], `${maxRows} rows`);
     }
@@ -233,8 +233,8 @@ for (const { version, url } of postgresUrls()) {
     }
 
     const readsOf = async (call: StorageCall) => reads(await dryRun(given.place.url, given.place.schema, call));
-    const readsOfSearch = (arm: PruneArm) =>
-      readsOf(({ operations }) => operations.pruneCandidates(request(arm, { expiringReceivers: [] })));
+    const readsOfSearch = (rule: PruneRule) =>
+      readsOf(({ operations }) => operations.pruneCandidates(request(rule, { expiringReceivers: [] })));
 
     /** What each statement reads that locks or deletes these events, which have two deliveries each. */
     async function readsOfBatch(ids: readonly string[], maxRows: number): Promise<[key: string, rows: number][]> {

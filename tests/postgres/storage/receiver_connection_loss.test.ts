@@ -6,6 +6,7 @@ import { aDelivery, anEvent, succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { takeTime, waitFor, withinHangLimit } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -18,7 +19,7 @@ describe(`a receiver whose connection is lost while it works, Postgres ${version
       const sent: string[] = [];
       const sql = postgres(url, { max: 2, onnotice: () => {}, debug: (_, text) => void sent.push(text) });
       stack.defer(() => sql.end({ timeout: 1 }));
-      const storage = postgresStorage(sql, { schema });
+      const storage = backendOf(postgresStorage(sql, { schema }));
       await storage.migrate();
       const event = anEvent();
       await storage.transaction((tx) => storage.append(tx, [event], [aDelivery(event)]));
@@ -59,7 +60,7 @@ describe(`a receiver whose connection is lost while it works, Postgres ${version
       sent.length = 0;
       await assert.rejects(opened.finish(succeeded), { name: "DatabaseUnreachable" });
       assert.deepEqual(sent, []);
-      const [row] = await storage.findDeliveries({ eventId: work.event.id });
+      const [row] = await backendOf(storage).findDeliveries({ eventId: work.event.id });
       assert.equal(row?.status, "claimed");
     });
 
@@ -81,7 +82,7 @@ describe(`a receiver whose connection is lost while it works, Postgres ${version
         client.unsafe("select pg_sleep($1)", [60]),
         client.unsafe("select 1"),
         client`select ${2}::int`,
-        storage.append(opened.tx, [late], [aDelivery(late)]),
+        backendOf(storage).append(opened.tx, [late], [aDelivery(late)]),
       ]);
       await work.asleep();
       await work.end();

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres, { type TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
@@ -12,14 +12,14 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 
 const receivers = [{ key: "a", leaseMs: 500 }, { key: "b", leaseMs: 500 }];
 
-async function fire(storage: Storage): Promise<void> {
+async function fire(storage: Backend): Promise<void> {
   const fired = anEvent();
   const newDeliveries = receivers.map(({ key }) => aDelivery(fired, { receiverKey: key }));
   await storage.transaction((tx) => storage.append(tx, [fired], newDeliveries));
 }
 
 /** One delivery in a transaction of its own, as a receiver has it. */
-async function deliver(storage: Storage, say: (client: unknown, sql: string) => Promise<unknown>): Promise<void> {
+async function deliver(storage: Backend, say: (client: unknown, sql: string) => Promise<unknown>): Promise<void> {
   const claimed = await storage.claim({ worker: "w", receivers, limit: 4 });
   await Promise.all(claimed.map(async ({ fence }) => {
     const acknowledgement = await storage.acknowledge(fence, { timeoutMs: 5000 });
@@ -37,14 +37,17 @@ async function deliver(storage: Storage, say: (client: unknown, sql: string) => 
 
 const drivers = {
   ...ofEachPostgresJs((postgres) => ({
-    storage: (url: string): Storage =>
-      postgresStorage((options) =>
-        postgres(url, { ...options, onnotice: () => {}, connect_timeout: 5, fetch_types: false })
+    storage: (url: string): Backend =>
+      backendOf(
+        postgresStorage((options) =>
+          postgres(url, { ...options, onnotice: () => {}, connect_timeout: 5, fetch_types: false })
+        ),
       ),
     say: async (client: unknown, sql: string) => await (client as TransactionSql).unsafe(sql),
   })),
   "pg": {
-    storage: (url: string): Storage => postgresStorage((options) => new Pool({ connectionString: url, ...options })),
+    storage: (url: string): Backend =>
+      backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }))),
     say: async (client: unknown, sql: string) => await (client as { query(sql: string): Promise<unknown> }).query(sql),
   },
 };

@@ -15,6 +15,7 @@ import {
 import { freshDatabase, postgresUrls } from "../../support/databases.ts";
 import { postgresBinaries } from "../../support/postgres_binaries.ts";
 import { change, Changed, consume, Shop, startAndStopRelay } from "./restored_shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const binaries = postgresBinaries(postgresUrls().at(-1)!.version);
 
@@ -34,7 +35,7 @@ describe("after pg_dump and a restore", () => {
       await using database = await freshDatabase();
       await using shop = await Shop.migrated(database.url);
       const outbox = shop.open("owner");
-      const [script] = outbox.storage.migrationScript().split(`-- Migration ${lastMigration + 1} `);
+      const [script] = backendOf(outbox.storage).migrationScript().split(`-- Migration ${lastMigration + 1} `);
       psql(database.url, `drop schema ${shop.schema} cascade;\n${script}\ncommit;`);
       if (release === "0.1.0") await shop.run("drop table {}.migrations_additive");
       restore(database.url, shop, "--schema-only");
@@ -53,10 +54,10 @@ describe("after pg_dump and a restore", () => {
     const [created] = await change(shop.open("owner"), "created");
     restore(database.url, shop, "--no-acl", "--no-owner");
     const [producer, relay] = [shop.open("producer"), shop.open("relay")];
-    const script = relay.storage.rolesScript()!;
+    const script = backendOf(relay.storage).rolesScript()!;
     psql(database.url, script);
 
-    assert.deepEqual(await producer.storage.pendingMigrations(), []);
+    assert.deepEqual(await backendOf(producer.storage).pendingMigrations(), []);
     await producer.transaction((tx) => fire(tx, Changed({ state: "paid" }), { dedupeKey: "paid" }));
     assert.deepEqual(await checkOutbox(relay), []);
     await startAndStopRelay(relay);

@@ -18,6 +18,7 @@ import {
 import { roleOf } from "../../../src/storage/postgres/roles.ts";
 import { bunSql, type Driver, pg, postgresJs } from "../../suite/storage/open_postgres.ts";
 import { type FreshSchema, freshSchema } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 type Connect = (url: string) => Driver;
 type Role = "owner" | "relay" | "producer";
@@ -49,7 +50,7 @@ export class Shop implements AsyncDisposable {
     const shop = new Shop(await freshSchema(url), connect);
     await using owner = shop.open("owner");
     await owner.storage.migrate();
-    await shop.run(owner.storage.rolesScript()!);
+    await shop.run(backendOf(owner.storage).rolesScript()!);
     for (const role of ["relay", "producer"] as const) {
       await shop.run(`create role {}_${role}_login login in role ${roleOf(shop.schema, role)}`);
     }

@@ -3,13 +3,14 @@ import { describe, it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 
 describe("a factory that returns an existing Bun.sql client", () => {
   it("runs transactions on it", async () => {
     const sql = newBunSql(url);
-    const storage = postgresStorage(() => sql);
+    const storage = backendOf(postgresStorage(() => sql));
     await using _ = { [Symbol.asyncDispose]: () => storage.close() };
     const [row] = await storage.transaction(async ({ client }) => await client`select 1 as one`);
     assert.equal(row?.["one"], 1);

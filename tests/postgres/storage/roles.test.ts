@@ -4,9 +4,8 @@ import type { Sql } from "postgres";
 import { createOutbox, event, fire, fireAll, pruneEvents, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
 import { openAsRole } from "../../suite/outbox/open_as_role.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
@@ -16,7 +15,7 @@ import { allSentToPostgres } from "../../support/sent_statements.ts";
 import { allTextsOf } from "../../support/statement_texts.ts";
 
 /** Makes each call on which a process that only fires depends. */
-async function produce(storage: Storage): Promise<void> {
+async function produce(storage: Backend): Promise<void> {
   const one = anEvent();
   const duplicates = [anEvent({ dedupeKey: "k" }), anEvent({ dedupeKey: "k" })];
   await storage.transaction(async (tx) => {
@@ -26,13 +25,13 @@ async function produce(storage: Storage): Promise<void> {
   });
   await storage.findEvents({ ids: [one.id] });
   await storage.announce({ app: "shop", release: "", receivers: ["note"] });
-  await completeStorage(storage).applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
+  await backendOf(storage).applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
   // Needed for the readiness probe.
   await storage.pendingMigrations();
 }
 
 /** Reads every table by the statements that are built for each call. */
-async function readEverything(storage: Storage): Promise<void> {
+async function readEverything(storage: Backend): Promise<void> {
   const { operations, samples, inbox } = storage;
   await storage.health();
   await storage.findDeliveries({});
@@ -141,7 +140,7 @@ for (const { version, url } of postgresUrls()) {
       await using database = await openAsRole(url, "producer");
       await database.query(`drop table ${database.table("declarations")}`);
       await database.query(database.storage.migrations[11]!.sql);
-      const { applications } = completeStorage(database.storage);
+      const { applications } = backendOf(database.storage);
       await applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
       assert.deepEqual((await applications.declarations()).map(({ app }) => app), ["shop"]);
     });

@@ -5,6 +5,7 @@ import { createOutbox, event, fire } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const BACKLOG = 2000;
 /** Long keys make their index deeper than the target's queue, and so less attractive to the planner. */
@@ -13,7 +14,7 @@ const keyOf = (id: number): string => `${"k".repeat(200)}-${id}`;
 it("reads only the wanted keys of a backlog of unrouted events, although the table has no statistics", async () => {
   await using database = await freshSchema(postgresUrls().at(-1)!.url);
   const { sql, schema } = database;
-  const storage = postgresStorage(sql, { schema });
+  const storage = backendOf(postgresStorage(sql, { schema }));
   const Changed = event<number>("changed", { key: keyOf });
   await using producer = createOutbox({ storage, receivers: [], events: [Changed] });
   await storage.migrate();

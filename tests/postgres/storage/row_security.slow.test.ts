@@ -5,6 +5,7 @@ import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { change, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const ENABLE = "alter table {}.events enable row level security";
@@ -78,7 +79,7 @@ describe("row-level security", () => {
       for (const { tablename } of tables) await shop.run(`alter table {}.${tablename} enable row level security`);
       const relay = shop.open("relay");
       const billing = shop.consumerOn(relay);
-      assert.equal((await relay.storage.operations.rowSecurity!("consumer")).length, tables.length);
+      assert.equal((await backendOf(relay.storage).operations.rowSecurity!("consumer")).length, tables.length);
       for (
         const start of [
           () => startAndStopRelay(relay),

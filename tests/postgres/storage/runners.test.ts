@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { GivenFile } from "../../core/storage/sqlite/given.ts";
@@ -9,14 +9,14 @@ import { GivenFile } from "../../core/storage/sqlite/given.ts";
 const NOW = 1_800_000_000_000_000n;
 const MALFORMED = ["", "x", "-1", "1.5", "9223372036854775808"];
 
-async function checkArguments(storage: Storage): Promise<void> {
+async function checkArguments(storage: Backend): Promise<void> {
   const { operations, inbox } = storage;
   const event = anEvent();
   await storage.transaction((tx) => storage.append(tx, [event], [aDelivery(event, { receiverKey: "r" })], NOW));
 
   // A duration keeps its fraction of a millisecond.
-  assert.deepEqual(await storage.strangers([], 1.5, NOW + 1_499n), []);
-  assert.deepEqual(await storage.strangers([], 1.5, NOW + 1_500n), ["r"]);
+  assert.deepEqual(await storage.unlistedReceivers([], 1.5, NOW + 1_499n), []);
+  assert.deepEqual(await storage.unlistedReceivers([], 1.5, NOW + 1_500n), ["r"]);
 
   const [claimed] = await storage.claim({ worker: "w", receivers: [{ key: "r", leaseMs: 1000 }], limit: 1, now: NOW });
   const { fence } = claimed!;
@@ -46,7 +46,7 @@ for (const { version, url } of postgresUrls()) {
   it(`shared queries bind their arguments in a schema whose name contains "$19", Postgres ${version}`, async () => {
     await using place = await freshSchema(url);
     const schema = `${place.schema}'$19`;
-    const storage = postgresStorage(place.sql, { schema });
+    const storage = backendOf(postgresStorage(place.sql, { schema }));
     try {
       await storage.migrate();
       await checkArguments(storage);

@@ -7,6 +7,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { postgresTraffic } from "../../support/sent_statements.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const { version, url } of postgresUrls()) {
   describe(`schema inspection, Postgres ${version}`, () => {
@@ -55,11 +56,11 @@ for (const { version, url } of postgresUrls()) {
       const deaf = new URL(url);
       deaf.pathname = "/template1";
       for (const [listener, hears] of [[url, true], [deaf.href, false]] as const) {
-        const storage = postgresStorage(
+        const storage = backendOf(postgresStorage(
           ({ max }) => postgres(max === 1 ? listener : url, { max, onnotice: () => {} }),
           { schema },
-        );
-        assert.equal(await storage.operations.hears(hears ? HANG_LIMIT_MS : 300), hears);
+        ));
+        assert.equal(await storage.operations.receivesNotifications(hears ? HANG_LIMIT_MS : 300), hears);
         await storage.close();
       }
     });
@@ -72,8 +73,8 @@ for (const { version, url } of postgresUrls()) {
       await given.query(`delete from ${ranks} where rank <= 60`);
       // Statistics are flushed lazily, so force a flush.
       await given.query("select pg_stat_force_next_flush()");
-      const { deadRows, notifyQueueUsage } = await given.storage.operations.inspect();
-      assert.deepEqual(deadRows!.find(({ table }) => table === "ranks"), { table: "ranks", dead: 60, live: 40 });
+      const { bloat, notifyQueueUsage } = await given.storage.operations.inspect();
+      assert.deepEqual(bloat!.find(({ table }) => table === "ranks"), { table: "ranks", dead: 60, live: 40 });
       assert.ok(notifyQueueUsage! >= 0 && notifyQueueUsage! <= 1);
     });
   });

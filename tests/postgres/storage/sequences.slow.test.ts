@@ -7,6 +7,7 @@ import { startRelay } from "../../support/relay.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { change, Changed, consume, drivers, levelsOf, Shop, startAndStopRelay } from "./restored_shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const { url } = postgresUrls().at(-1)!;
 const BEHIND = /deliveries_id_seq is behind/;
@@ -87,7 +88,7 @@ for (const mayRead of [true, false]) {
       if (!mayRead) await shop.run(REVOKE);
       await consume(shop.consumerOn(shop.open("owner")), "bad");
       await shop.run("alter sequence {}.dead_messages_id_seq restart; revoke all on {}.history from {}_relay");
-      const faults = await shop.open("relay").storage.operations.laggingSequences!("consumer");
+      const faults = await backendOf(shop.open("relay").storage).operations.laggingSequences!("consumer");
       assert.deepEqual(faults.map(({ what }) => /\w+_id_seq/.exec(what)![0]), ["dead_messages_id_seq"]);
     });
 
@@ -102,7 +103,9 @@ for (const mayRead of [true, false]) {
           while (!isDone) await change(producer, "new");
         });
         try {
-          for (let n = 0; n < 20; n++) assert.deepEqual(await storage.operations.laggingSequences!("consumer"), []);
+          for (let n = 0; n < 20; n++) {
+            assert.deepEqual(await backendOf(storage).operations.laggingSequences!("consumer"), []);
+          }
         } finally {
           isDone = true;
           await Promise.all(firing);
@@ -168,13 +171,13 @@ describe("the repair of a sequence", () => {
     await change(shop.open("owner", { eager: true }), "old");
     await shop.run(RESET);
     await change(outbox, "paid");
-    const [row] = await outbox.storage.claim({
+    const [row] = await backendOf(outbox.storage).claim({
       worker: "relay",
       receivers: [{ key: "sync", leaseMs: 600_000 }],
       limit: 1,
     });
     // A relay does this before it enqueues the task.
-    await outbox.storage.renew([{ fence: row!.fence, leaseMs: 600_000, parked: true }]);
+    await backendOf(outbox.storage).renew([{ fence: row!.fence, leaseMs: 600_000, parked: true }]);
     await shop.repair(outbox, "S004");
     const { id, claimedBy, claimedAt } = row!.fence;
     await deliverTask(outbox, { v: 1, deliveryId: id, claimedBy, claimedAt: String(claimedAt) });

@@ -5,7 +5,7 @@ import { DatabaseUnreachable, OutcomeUnknown } from "../../../src/errors.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { Acknowledgement, Storage } from "../../../src/storage/contract/storage.ts";
+import type { Acknowledgement, Backend } from "../../../src/storage/contract/backend.ts";
 import { runWrite } from "../../../src/storage/postgres/run_transaction.ts";
 import { aDelivery, anEvent, succeeded } from "../../suite/storage/samples.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
@@ -28,9 +28,9 @@ const factories = {
 class Given implements AsyncDisposable {
   readonly #place: FreshSchema;
   readonly #proxy: TcpProxy;
-  readonly #open: () => Storage;
-  readonly #more: Storage[] = [];
-  readonly storage: Storage;
+  readonly #open: () => Backend;
+  readonly #more: Backend[] = [];
+  readonly storage: Backend;
 
   constructor(place: FreshSchema, proxy: TcpProxy, driver: keyof typeof factories) {
     this.#place = place;
@@ -59,7 +59,7 @@ class Given implements AsyncDisposable {
     return (await this.storage.acknowledge(fence, { timeoutMs: 60_000 }))!;
   }
 
-  async fire(storage: Storage = this.storage): Promise<void> {
+  async fire(storage: Backend = this.storage): Promise<void> {
     const event = anEvent();
     await storage.transaction((tx) => storage.append(tx, [event], [aDelivery(event)]));
   }
@@ -71,7 +71,7 @@ class Given implements AsyncDisposable {
   /**
    * A storage that loses the response to its first COMMIT. Later commits are prepared, so the proxy cannot match them.
    */
-  losingCommit(how: "silence" | "cut"): Storage {
+  losingCommit(how: "silence" | "cut"): Backend {
     this.#proxy.loseAnswerTo(/\bcommit\b/i, how);
     const storage = this.#open();
     this.#more.push(storage);

@@ -3,7 +3,7 @@ import { Pool } from "pg";
 import postgres from "postgres";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { type FailoverSite, silentFailoverSuite } from "../../suite/failures/silent_failover.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";
@@ -28,11 +28,11 @@ Connections.prototype.onRelayPool = async function (...args) {
 let server: PostgresServer;
 let sites = 0;
 
-function openStorage(setup: string, url: string, stack: AsyncDisposableStack): Storage {
+function openStorage(setup: string, url: string, stack: AsyncDisposableStack): Backend {
   if (setup !== "a pool of pg") return stack.use(postgresSetups[setup]!(url, "owed"));
   // The check needs a free connection. Two handlers and the relay's maintenance can hold all four of the usual setup.
   const pool = stack.adopt(new Pool({ connectionString: url, max: 10 }), (pool) => pool.end());
-  return stack.adopt(postgresStorage(pool), (storage) => storage.close());
+  return backendOf(stack.adopt(postgresStorage(pool), (storage) => storage.close()));
 }
 
 async function startSite(setup: string, stack: AsyncDisposableStack): Promise<FailoverSite> {

@@ -9,6 +9,7 @@ import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { postgresError, refusingProxy } from "../../support/refusing_proxy.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A URL whose first host accepts connections and never answers, and whose second host works. */
 async function silentFirstHost(stack: AsyncDisposableStack): Promise<{ url: string; ports: number[] }> {
@@ -26,7 +27,7 @@ for (const [version, driver] of Object.entries(postgresJsVersions)) {
   it(`${version} gets past a first host that does not answer`, async () => {
     await using stack = new AsyncDisposableStack();
     const { url } = await silentFirstHost(stack);
-    const storage = postgresStorage(`${url}&target_session_attrs=primary`, { driver });
+    const storage = backendOf(postgresStorage(`${url}&target_session_attrs=primary`, { driver }));
     stack.defer(() => storage.close());
     const select = () =>
       storage.transaction(({ client }) => client`select 1 as one`).catch((error) => {
@@ -46,7 +47,7 @@ for (const [version, driver] of Object.entries(postgresJsVersions)) {
     const url = `${database.url.replace(hosts.at(-1)!, hosts.join())}?sslmode=disable&target_session_attrs=primary`;
     // Each try has a new pool, as a relay's does.
     const select = () => {
-      const storage = postgresStorage(url, { driver });
+      const storage = backendOf(postgresStorage(url, { driver }));
       return storage.transaction(({ client }) => client`select 1 as one`).catch((error) => {
         assert.ok(error instanceof DatabaseUnreachable, error);
       }).finally(() => storage.close());
@@ -66,7 +67,7 @@ it("keeps the order of the hosts if the URL requires no role", async () => {
     return postgres3(url, options as object);
   };
   const open = () => stack.adopt(postgresStorage(url, { driver: driver as never }), (storage) => storage.close());
-  await assert.rejects(open().transaction(() => Promise.resolve()), DatabaseUnreachable);
+  await assert.rejects(backendOf(open()).transaction(() => Promise.resolve()), DatabaseUnreachable);
   open();
   assert.deepEqual(orders.at(-1), ports);
 });

@@ -10,6 +10,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Two clients: one whose responses can be dropped, and a healthy one. */
 async function givenTwo(url: string, stack: AsyncDisposableStack) {
@@ -40,7 +41,7 @@ for (const { version, url } of postgresUrls()) {
       const { given, frozen, stall } = await givenTwo(url, stack);
       await given.fire();
       const [held] = await given.claim(1, 1);
-      const acknowledgement = await frozen.acknowledge(held!.fence, { timeoutMs: 60_000 });
+      const acknowledgement = await backendOf(frozen).acknowledge(held!.fence, { timeoutMs: 60_000 });
       await stall(acknowledgement!.tx.client as TransactionSql);
       assert.deepEqual(await given.claim(), []);
       assert.equal(await given.storage.endStalled({ "stock.reserve": 60_000, "stock.other": 1 }), 0, "it may go on");
@@ -58,7 +59,7 @@ for (const { version, url } of postgresUrls()) {
       const { given, frozen, stall } = await givenTwo(url, stack);
       await given.fire();
       const [held] = await given.claim(1, 1);
-      const acknowledgement = await frozen.acknowledge(held!.fence, { timeoutMs: 60_000 });
+      const acknowledgement = await backendOf(frozen).acknowledge(held!.fence, { timeoutMs: 60_000 });
       const pid = await stall(acknowledgement!.tx.client as TransactionSql);
       const Fired = event("stock.short");
       const coreWith = (timeout: Duration | null) => {
@@ -94,9 +95,9 @@ for (const { version, url } of postgresUrls()) {
       await given.fire();
       await given.claim(1, 1);
       const fired = Promise.withResolvers<void>();
-      frozen.transaction(async (tx) => {
+      backendOf(frozen).transaction(async (tx) => {
         const event = anEvent();
-        await frozen.append(tx, [event], [aDelivery(event)]);
+        await backendOf(frozen).append(tx, [event], [aDelivery(event)]);
         await stall(tx.client as TransactionSql);
         fired.resolve();
         await new Promise(() => {});

@@ -8,6 +8,7 @@ import { moveClock } from "../../support/monotonic_clock.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const LIMIT_MS = 600_000;
 
@@ -48,7 +49,7 @@ async function givenFrozen(url: string, stack: AsyncDisposableStack, roles: read
       where usename = '${schema}_blue' and state = 'active' and wait_event = 'ClientRead'
         and query_start < clock_timestamp() - interval '1 second'`);
   const { pid } = await waitFor(async () => (await sessions())[0], { what: "the session to stall" });
-  const storage = postgresStorage(stack.adopt(postgres(ownUrl), (sql) => sql.end()), { schema });
+  const storage = backendOf(postgresStorage(stack.adopt(postgres(ownUrl), (sql) => sql.end()), { schema }));
   const sweep = async (afterMs: number) =>
     await storage.endStalled({ "stock.reserve": afterMs }) + await storage.inbox.endStalled(afterMs);
   return { sweep, sessions, subject: `session ${pid} of login ${schema}_blue` };

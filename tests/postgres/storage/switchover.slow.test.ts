@@ -6,6 +6,7 @@ import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { pg, postgresJs } from "../../suite/storage/open_postgres.ts";
 import { switchoverTests } from "../../suite/storage/postgres_switchover.ts";
 import { postgresUrls } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("switchover", () => {
   switchoverTests({
@@ -15,7 +16,8 @@ describe("switchover", () => {
     "postgres.js 4, shared": (url) => postgresJs(url, { version: "postgres.js 4", isShared: true }),
     "pg, factory": (url) => ({
       ...pg(url),
-      storage: (schema) => postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
+      storage: (schema) =>
+        backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })),
     }),
     "pg, shared": pg,
   }, ["postgres.js 3, shared"]);

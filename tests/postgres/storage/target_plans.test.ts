@@ -7,6 +7,7 @@ import { freshDatabase, freshSchema, postgresUrls } from "../../support/database
 import { dryRun, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { isolatedSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Reading the backlog would take over 2,000 buffers. */
 const BACKLOG = 50_000;
@@ -91,7 +92,7 @@ for (const { version, url } of postgresUrls()) {
       await using database = await freshDatabase();
       await using place = await freshSchema(database.url);
       const { schema, sql } = place;
-      const storage = postgresStorage(sql, { schema });
+      const storage = backendOf(postgresStorage(sql, { schema }));
       using session = await sql.reserve().then((one) => Object.assign(one, { [Symbol.dispose]: one.release }));
       await session.unsafe(`${storage.migrationScript().split("-- Migration 8 ")[0]}commit;`);
       await insert(sql, schema, 2, "'a'", "0");
@@ -114,7 +115,7 @@ for (const { version, url } of postgresUrls()) {
       await using database = await freshDatabase();
       await using place = await freshSchema(database.url);
       const { schema, sql } = place;
-      const storage = postgresStorage(sql, { schema });
+      const storage = backendOf(postgresStorage(sql, { schema }));
       await storage.migrate();
       await sql.unsafe(`drop index ${schema}.deliveries_target, ${schema}.deliveries_target_ordered;
         delete from ${schema}.migrations_additive where name = 'target_indexes';

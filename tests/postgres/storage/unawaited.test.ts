@@ -8,6 +8,7 @@ import { postgresUrls, type TemporaryFile, temporaryFile } from "../../support/d
 import { postgresJsDrivers, postgresJsVersions } from "../../support/postgresjs.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { drivers, GivenSchema } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 function sqlFile(text: string): TemporaryFile {
   const file = temporaryFile("statement.sql");
@@ -125,9 +126,9 @@ for (const { version, url } of postgresUrls()) {
           debug: () => void sent++,
         });
         try {
-          await using storage = Object.assign(postgresStorage(sql, { schema: given.place.schema }), {
+          await using storage = backendOf(Object.assign(postgresStorage(sql, { schema: given.place.schema }), {
             [Symbol.asyncDispose]: () => sql.end(),
-          });
+          }));
           await storage.transaction(({ client }) => work(client));
           return sent;
         } finally {

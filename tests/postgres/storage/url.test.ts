@@ -7,6 +7,7 @@ import { createOutbox, deliverPending, event, fire, receiver, type Storage } fro
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 
@@ -23,7 +24,7 @@ it("fires and delivers on a URL, and closes its connections", async () => {
   await deliverPending(outbox);
   assert.deepEqual(seen, [7]);
 
-  const observer = postgresStorage(`${database.url}?application_name=observer`);
+  const observer = backendOf(postgresStorage(`${database.url}?application_name=observer`));
   await using _ = { [Symbol.asyncDispose]: () => observer.close() };
   const sessions = () =>
     observer.transaction(({ client }) =>
@@ -97,7 +98,7 @@ it("refuses a driver that is not postgres.js, or that cannot apply the URL's set
 });
 
 it("knows its address and size before it connects, and stays closed", async () => {
-  const storage = postgresStorage("postgres://shop:secret@127.0.0.1:1/shop", { maxConnections: 4 });
+  const storage = backendOf(postgresStorage("postgres://shop:secret@127.0.0.1:1/shop", { maxConnections: 4 }));
   assert.equal(storage.address, "postgres://shop@127.0.0.1:1/shop");
   assert.equal(storage.capabilities.maxTransactions, 1);
   await storage.close();

@@ -5,7 +5,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { migrationsOf } from "../../../src/storage/postgres/migrations/migrations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { runWrite } from "../../../src/storage/postgres/run_transaction.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aMessage, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
@@ -17,16 +17,16 @@ const timeoutMs = 100;
 const lease = { worker: "w", leaseMs: 60_000, maxAttempts: 5 };
 const IDLE_LIMIT = "current_setting('idle_in_transaction_session_timeout')";
 
-function openStorage(driver: DriverName, url: string, schema: string): Storage {
+function openStorage(driver: DriverName, url: string, schema: string): Backend {
   return driver === "pg"
-    ? postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })
-    : postgresStorage((options) => postgresJsVersions[driver](url, options), { schema });
+    ? backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }))
+    : backendOf(postgresStorage((options) => postgresJsVersions[driver](url, options), { schema }));
 }
 
 interface Opening {
   readonly table: string;
   /** Stores claimed rows in the table, and returns the call that locks them for a handler. */
-  prepare(given: GivenSchema): Promise<(storage: Storage) => Promise<unknown>>;
+  prepare(given: GivenSchema): Promise<(storage: Backend) => Promise<unknown>>;
 }
 
 const openings: Record<string, Opening> = {

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresTraffic, sentToPostgres } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -11,7 +11,7 @@ import { waitFor } from "../../support/wait_for.ts";
 const { url } = postgresUrls()[0]!;
 
 /** Each way to be connected, with what has to be closed. */
-const ways: Record<string, (schema: string) => { storage: Storage; end(): Promise<unknown> }> = {
+const ways: Record<string, (schema: string) => { storage: Backend; end(): Promise<unknown> }> = {
   "a client of postgres.js 3": (schema) => {
     const sql = postgres(url, { max: 2, onnotice: () => {} });
     return { storage: postgresStorage(sql, { schema }), end: () => sql.end() };
@@ -21,11 +21,11 @@ const ways: Record<string, (schema: string) => { storage: Storage; end(): Promis
     return { storage: postgresStorage(pool, { schema }), end: () => pool.end() };
   },
   "a factory of postgres.js 3": (schema) => ({
-    storage: postgresStorage((options) => postgres(url, { ...options, onnotice: () => {} }), { schema }),
+    storage: backendOf(postgresStorage((options) => postgres(url, { ...options, onnotice: () => {} }), { schema })),
     end: () => Promise.resolve(),
   }),
   "a factory of pg": (schema) => ({
-    storage: postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema }),
+    storage: backendOf(postgresStorage((options) => new Pool({ connectionString: url, ...options }), { schema })),
     end: () => Promise.resolve(),
   }),
 };

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import type { PruneArm } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/contract/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, aMessage, anEvent, forgotten, range, released, succeeded } from "../../suite/storage/samples.ts";
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";
@@ -41,7 +41,7 @@ interface Captured {
 const SCHEMA = "<schema>";
 
 async function finish(
-  opening: ReturnType<Storage["acknowledge"]>,
+  opening: ReturnType<Backend["acknowledge"]>,
   settlements: Settlement[],
   workMs = 0,
 ): Promise<void> {
@@ -70,7 +70,7 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
     "claim by id": (storage) => storage.claimOnly({ ...claim, only: { deliveryIds: [LOST.id] } }),
     "claim by event": (storage) => storage.claimOnly({ ...claim, only: { eventIds: [event.id] } }),
     cancel: ({ operations }) => operations.cancel([LOST.id], "why"),
-    "outrank a message": (storage) => storage.transaction((tx) => storage.inbox.outrank(tx, aMessage("a"))),
+    "outrank a message": (storage) => storage.transaction((tx) => storage.inbox.markStale(tx, aMessage("a"))),
     "open a message": (storage) => storage.transaction((tx) => storage.inbox.open(tx, LOST, HANG_LIMIT_MS)),
     "settle a message": ({ inbox }) => inbox.settle(LOST, { kind: "processed" }),
     "renew messages": ({ inbox }) => inbox.renew([LOST], 1),
@@ -92,13 +92,13 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
   const mixed = await claimed(2);
   calls["acknowledge with mixed outcomes"] = (storage) =>
     finish(storage.acknowledgeAll(mixed, LIMITS), [succeeded, released]);
-  for (const arm of Object.keys(ofArm) as PruneArm[]) {
-    calls[`find ${arm} events to prune`] = ({ operations }) => operations.pruneCandidates(request(arm));
+  for (const rule of Object.keys(ofArm) as PruneRule[]) {
+    calls[`find ${rule} events to prune`] = ({ operations }) => operations.pruneCandidates(request(rule));
     // The event is owed, so each prune locks it, sends its delete and keeps it.
     const { id } = (await given.fire(1, "x"))[0]!;
     for (const [size, deliveries] of Object.entries({ small: 1, large: 10_000 })) {
-      calls[`prune a ${size} ${arm} event`] = (storage) =>
-        pruneAmong(storage, [{ id, cursor: id, deliveries }], request(arm));
+      calls[`prune a ${size} ${rule} event`] = (storage) =>
+        pruneAmong(storage, [{ id, cursor: id, deliveries }], request(rule));
     }
   }
   return calls;

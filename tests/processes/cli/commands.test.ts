@@ -8,6 +8,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import lanes, { Sent } from "../../support/cli/apps/lanes.ts";
 import { app, relay } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** The JSON line that a run prints when stdout is not a terminal. */
 function counts(those: Record<string, number>): string {
@@ -83,7 +84,7 @@ it("migrates, fills, inspects and drains a database", async () => {
   assert.deepEqual(JSON.parse(rest.stdout), { dead: 2, failed: 0, orphaned: 0, pending: 0, succeeded: 2 });
   const after = JSON.parse((await command("status", "--json")).stdout);
   assert.deepEqual([after.owed, after.dead, after.oldestOwedAgeSeconds], [0, 3, null]);
-  const workers = (await storage.findDeliveries({})).map(({ claimedBy }) => claimedBy!.startsWith("box-1#"));
+  const workers = (await backendOf(storage).findDeliveries({})).map(({ claimedBy }) => claimedBy!.startsWith("box-1#"));
   assert.deepEqual(workers.sort(), [false, false, true, true, true, true]);
 });
 

@@ -17,6 +17,7 @@ import ordered, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
 import { UNRELATED } from "../../suite/outbox/samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Runs a command, calls `meanwhile` at its prompt, confirms, and returns the output. */
 async function confirmAfter({ url }: Shop, args: string[], meanwhile: () => Promise<unknown>): Promise<string> {
@@ -61,7 +62,7 @@ describe("a confirmed command keeps to its preview", () => {
     const ids = await given.fire(3);
     await deliverPending(given.outbox, { limit: 3 });
     const shown = await confirmAfter(given, ["replay", app("function"), ...ids], () => deliverPending(given.outbox));
-    const rows = await given.outbox.storage.findDeliveries({});
+    const rows = await backendOf(given.outbox.storage).findDeliveries({});
     assert.deepEqual(rows.filter(({ status }) => status === "pending"), rows.slice(0, 3));
     assert.match(shown, /Would reopen 3 and add 0/);
   });
@@ -73,7 +74,7 @@ describe("a confirmed command keeps to its preview", () => {
     await deliverPending(outbox);
     const shown = await confirmAfter(given, ["unblock", app("ordered"), "walk", "a"], async () => {
       await fire(outbox, Stepped({ key: "a", n: 1 }));
-      await outbox.storage.operations.unblock("walk", "a");
+      await backendOf(outbox.storage).operations.unblock("walk", "a");
       await deliverPending(outbox);
     });
     assert.match(shown, /goes on past 0 dead deliveries/);
@@ -90,7 +91,7 @@ describe("a confirmed command keeps to its preview", () => {
     };
     await receive("previewed");
     await confirmAfter(given, ["messages", "discard"], () => receive("later"));
-    assert.deepEqual((await storage.inbox.dead({ limit: 9 })).map(({ messageId }) => messageId), ["later"]);
+    assert.deepEqual((await backendOf(storage).inbox.dead({ limit: 9 })).map(({ messageId }) => messageId), ["later"]);
   });
 
   for (const command of ["replay", "backfill"]) {
@@ -109,7 +110,7 @@ describe("a confirmed command keeps to its preview", () => {
         commit.resolve();
         return late;
       }).finally(commit.resolve);
-      assert.deepEqual((await storage.findDeliveries({})).map(({ eventId }) => eventId), [ids[1]]);
+      assert.deepEqual((await backendOf(storage).findDeliveries({})).map(({ eventId }) => eventId), [ids[1]]);
     });
   }
 });

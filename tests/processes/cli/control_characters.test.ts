@@ -9,6 +9,7 @@ import { startOnTerminal } from "../../support/terminal.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import makeOutbox, { Noted } from "../../support/cli/apps/controls.ts";
 import { app, commandHost } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const APP = app("controls");
 
@@ -24,7 +25,7 @@ async function seed(url: string): Promise<string> {
   const body = new TextEncoder().encode(JSON.stringify({ payload: { text: TEXT } }));
   await receiveMessage(consumer(NAME, { outbox, handlers }), { topic: NAME, id: TEXT, key: TEXT, headers: {}, body });
   const report = { kind: "relay", host: TEXT, release: TEXT, slots: 1, busySlots: 0, lanes: [NAME], receivers: [] };
-  await storage.heartbeats!.write(
+  await backendOf(storage).heartbeats!.write(
     TEXT,
     JSON.stringify({ ...report, waits: [], suspended: [], heldTargets: [] }),
     60_000,

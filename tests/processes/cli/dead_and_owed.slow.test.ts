@@ -5,6 +5,7 @@ import { textOf as textOfFailed } from "../../../src/cli/commands/failed.ts";
 import type { DeadGroup } from "../../../src/operations/inspect/dead.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { places, shop } from "../../support/cli/shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const [name, open] of Object.entries(places)) {
   describe(`commands for dead and owed deliveries on ${name}`, () => {
@@ -31,9 +32,13 @@ for (const [name, open] of Object.entries(places)) {
       assert.deepEqual(JSON.parse((await given.command("failed")).stdout), { count: 0, groups: [] });
       await given.fire(2);
       const { storage } = given.outbox;
-      const claimed = await storage.claim({ worker: "w", receivers: [{ key: "fail", leaseMs: 60_000 }], limit: 10 });
+      const claimed = await backendOf(storage).claim({
+        worker: "w",
+        receivers: [{ key: "fail", leaseMs: 60_000 }],
+        limit: 10,
+      });
       const settlement = { kind: "retryAt", delayMs: 60_000, error: "Error: busy" } as const;
-      await storage.settle(claimed.map(({ fence }) => ({ fence, settlement })));
+      await backendOf(storage).settle(claimed.map(({ fence }) => ({ fence, settlement })));
       const { count, groups } = JSON.parse((await given.command("failed", "--receiver", "fail")).stdout);
       assert.deepEqual([count, groups.length, groups[0].example.error], [2, 1, "Error: busy"]);
       assert.equal(JSON.parse((await given.command("failed", "--receiver", "note")).stdout).count, 0);
@@ -95,7 +100,7 @@ for (const [name, open] of Object.entries(places)) {
       assert.deepEqual(await given.statuses(), { pending: 6 });
       assert.deepEqual(await cancel("--event-id", first!, "--yes"), { cancelled: 2, dryRun: false });
       assert.deepEqual(await cancel("--receiver", "note", "--limit", "1", "--yes"), { cancelled: 1, dryRun: false });
-      const ids = (await given.outbox.storage.findDeliveries({})).map(({ id }) => id);
+      const ids = (await backendOf(given.outbox.storage).findDeliveries({})).map(({ id }) => id);
       const piped = await given.piped(ids.join(" "), "cancel", ...reason, "--delivery-id", "-", "--yes");
       assert.deepEqual(JSON.parse(piped.stdout), { cancelled: 3, dryRun: false, skipped: { cancelled: 3 } });
       assert.deepEqual(await cancel("--event", "cli.noted", "--yes"), { cancelled: 0, dryRun: false });

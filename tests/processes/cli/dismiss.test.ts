@@ -5,6 +5,7 @@ import { openStorage } from "../../../src/cli/open_storage.ts";
 import bind, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { app, commandHost, relay } from "../../support/cli/command.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const places = { libSQL: () => Promise.resolve(temporaryFile()), Postgres: freshDatabase };
 
@@ -21,11 +22,12 @@ for (const [name, open] of Object.entries(places)) {
       const env = { DATABASE_URL: place.url };
       await using host = commandHost(env);
       const result = async (...args: string[]) => JSON.parse((await host.relay(args)).stdout);
-      const statuses = async () => (await storage.findDeliveries({ receiverKey: "walk" })).map(({ status }) => status);
+      const statuses = async () =>
+        (await backendOf(storage).findDeliveries({ receiverKey: "walk" })).map(({ status }) => status);
       const reason = ["--reason", "not needed"];
       const group = ["--fingerprint", fingerprint];
 
-      const { id: lastId } = (await storage.findDeliveries({ receiverKey: "walk" })).at(-1)!;
+      const { id: lastId } = (await backendOf(storage).findDeliveries({ receiverKey: "walk" })).at(-1)!;
       assert.equal((await result("cancel", "--delivery-id", lastId, ...reason, "--yes")).cancelled, 1);
       assert.deepEqual(await result("dismiss", ...group, ...reason, "--dry-run"), { dismissed: 2, dryRun: true });
       for (

@@ -7,6 +7,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import { startOnTerminal } from "../../support/terminal.ts";
 import bind, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { commandHost } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("owed erase", () => {
   it("confirms, keeps to its preview, and reports a running delivery", async () => {
@@ -37,11 +38,15 @@ describe("owed erase", () => {
     assert.doesNotMatch(terminal.shown, /zoe/);
     assert.equal(JSON.parse((await host.relay(["show", first])).stdout).isErased, true);
 
-    const [held] = await storage.claim({ worker: "a", receivers: [{ key: "walk", leaseMs: 600_000 }], limit: 1 });
+    const [held] = await backendOf(storage).claim({
+      worker: "a",
+      receivers: [{ key: "walk", leaseMs: 600_000 }],
+      limit: 1,
+    });
     const busy = await host.relay([...args, "--yes"]);
     assert.deepEqual([busy.code, JSON.parse(busy.stdout).running], [3, 1]);
     assert.match(busy.stderr, /1 row is in use .* run the command again/);
-    await storage.settle([{ fence: held!.fence, settlement: { kind: "succeeded" } }]);
+    await backendOf(storage).settle([{ fence: held!.fence, settlement: { kind: "succeeded" } }]);
     assert.equal((await host.relay([...args, "--yes"])).code, 0);
     const again = await host.relay([...args, "--yes"]);
     assert.deepEqual([again.code, /nothing matches/.test(again.stderr)], [0, true]);
@@ -52,12 +57,12 @@ describe("owed erase", () => {
     assert.deepEqual([all.events, all.causedEventIds], [2, []]);
 
     const interrupted = (await step(4))!;
-    await storage.operations.erasure!.eraseEvents([interrupted]);
+    await backendOf(storage).operations.erasure!.eraseEvents([interrupted]);
     const once = await host.relay([
       fileURLToPath(new URL("../../support/cli/apps/ordered.ts", import.meta.url)),
       "--once",
     ]);
     assert.equal(once.code, 0, once.stderr);
-    assert.equal((await storage.findEvents({ ids: [interrupted] }))[0]!.key, null);
+    assert.equal((await backendOf(storage).findEvents({ ids: [interrupted] }))[0]!.key, null);
   });
 });

@@ -18,6 +18,7 @@ import { outboxStatus } from "../../../src/operations/monitor/status.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { app, type CommandHost, commandHost, type Ended, relay } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const OrderPlaced = event<{ order_id: number }>("order.placed");
 
@@ -171,11 +172,13 @@ for (const [name, open] of Object.entries(places)) {
 
     it("gaps are listed with --dry-run, and tried again", async () => {
       await using shop = await Shop.on(await open());
-      const { inbox } = shop.storage;
+      const { inbox } = backendOf(shop.storage);
       const body = new TextEncoder().encode('{"event_id":"3","payload":{}}');
       const row = { consumer: "mail", messageId: "3", topic: "order.placed", version: 1, key: "k", body, headers: {} };
       const lease = { worker: "victim", leaseMs: 1, maxAttempts: 5 };
-      await shop.storage.transaction((tx) => inbox.hold(tx, row, lease, BigInt(Date.now() - 60_000) * 1000n));
+      await backendOf(shop.storage).transaction((tx) =>
+        inbox.hold(tx, row, lease, BigInt(Date.now() - 60_000) * 1000n)
+      );
       const { gaps, ...listed } = await shop.json("reconcile", "--dry-run");
       assert.deepEqual(listed, { reconciled: 1, dryRun: true });
       assert.deepEqual((gaps as { consumer: string; key: string }[]).map(({ consumer, key }) => [consumer, key]), [[

@@ -5,6 +5,7 @@ import { uuidv7 } from "../../../src/util/uuid.ts";
 import { VERSION } from "../../../src/version.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { places, shop } from "../../support/cli/shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const NO_DELIVERY = "9223372036854775807";
 
@@ -73,7 +74,7 @@ for (const [name, open] of Object.entries(places)) {
       await using given = await shop(await open());
       const [id] = await given.fire(2);
       await given.command("run", "--once");
-      for (const { id: deliveryId } of await given.outbox.storage.findDeliveries({ eventId: id! })) {
+      for (const { id: deliveryId } of await backendOf(given.outbox.storage).findDeliveries({ eventId: id! })) {
         assert.equal(JSON.parse((await given.command("show", deliveryId)).stdout).id, id);
       }
       const { code, stdout, stderr } = await given.command("show", NO_DELIVERY);

@@ -6,6 +6,7 @@ import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { UNRELATED } from "../../suite/outbox/samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("the flags that select and pace past events", () => {
   let given: Shop;
@@ -59,7 +60,7 @@ describe("the flags that select and pace past events", () => {
       const [id] = await own.fire(1);
       const { code, stderr } = await own.bare("replay", app("reminder"), id!, "--yes", ...flags);
       assert.equal(code, 0, stderr);
-      const [reminder] = await own.outbox.storage.findDeliveries({ receiverKey: "remind" });
+      const [reminder] = await backendOf(own.outbox.storage).findDeliveries({ receiverKey: "remind" });
       return reminder!.dueAt === null ? "none" : "scheduled";
     };
     assert.equal(await waitAfterReplay(), "scheduled");

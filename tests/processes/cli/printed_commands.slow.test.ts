@@ -11,6 +11,7 @@ import { startOnTerminal } from "../../support/terminal.ts";
 import { mailOutbox, Placed } from "../../support/cli/apps/mail.ts";
 import { app, type Ended } from "../../support/cli/command.ts";
 import { UNRELATED } from "../../suite/outbox/samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const RELAY = new URL("../../../relay.ts", import.meta.url);
 const MODULE = "./ann's {app} $HOME.ts";
@@ -151,6 +152,6 @@ it("the logged command delivers the events that a receiver missed, and no earlie
   const missed = await place();
   const { properties: { command } } = JSON.parse((await given.shell(once)).stderr);
   assert.equal((await given.json(`${command} --yes --json`)).added, 1);
-  assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ eventId }) => eventId), [missed]);
+  assert.deepEqual((await backendOf(outbox.storage).findDeliveries({})).map(({ eventId }) => eventId), [missed]);
   assert.doesNotMatch((await given.shell(once)).stderr, /owed backfill/);
 });

@@ -4,6 +4,7 @@ import { createOutbox, deliverPending, event, fireAll } from "../../../mod.ts";
 import { Noted } from "../../support/cli/apps/function.ts";
 import { places, type Shop, shop } from "../../support/cli/shop.ts";
 import { UNRELATED } from "../../suite/outbox/samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 async function json(given: Shop, line: string) {
   const [name, ...args] = line.split(" ");
@@ -42,8 +43,10 @@ for (const [name, open] of Object.entries(places)) {
       await given.fire(1);
       await deliverPending(given.outbox);
       await given.fire(1);
-      await storage.claim({ worker: "w", receivers: [{ key: "note", leaseMs: 600_000 }], limit: 1 });
-      const ids = [...await storage.findDeliveries({}), { id: "999999999" }].map(({ id }) => `--delivery-id ${id}`)
+      await backendOf(storage).claim({ worker: "w", receivers: [{ key: "note", leaseMs: 600_000 }], limit: 1 });
+      const ids = [...await backendOf(storage).findDeliveries({}), { id: "999999999" }].map(({ id }) =>
+        `--delivery-id ${id}`
+      )
         .join(" ");
       const always = { notFound: 1, running: 1, succeeded: 1 };
       assert.deepEqual((await json(given, `requeue ${ids} --limit 0`)).skipped, { ...always, pending: 1, excluded: 1 });

@@ -6,6 +6,7 @@ import { drawn } from "../../suite/outbox/clocked.ts";
 import bind, { Placed } from "../../support/cli/apps/customers.ts";
 import { app, commandHost } from "../../support/cli/command.ts";
 import { places } from "../../support/cli/shop.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const [name, open] of Object.entries(places)) {
   describe(`commands for one target on ${name}`, () => {
@@ -48,7 +49,7 @@ for (const [name, open] of Object.entries(places)) {
       const [eventId] = await outbox.transaction((tx) => fireAll(tx, [Placed({ n: 1 }), Placed({ n: 2 })]));
       // Jitter could otherwise make a retry due before the commands run.
       await drawn(0.999, () => deliverPending(outbox));
-      const rows = await storage.findDeliveries({ eventId: eventId! });
+      const rows = await backendOf(storage).findDeliveries({ eventId: eventId! });
       const ids = rows.map(({ id }) => `--delivery-id ${id}`).join(" ");
 
       assert.equal((await json("failed --target acme")).count, 2);

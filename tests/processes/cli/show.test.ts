@@ -9,6 +9,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { startOnTerminal } from "../../support/terminal.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("shows an event with or without an application and fails for a missing one", async () => {
   await using file = temporaryFile();
@@ -129,7 +130,7 @@ it("summarises a fan-out on a terminal, apart from the requested or most urgent 
   await using outbox = createOutbox({ storage, receivers: [notify], events: [Sent] });
   const eventId = (await outbox.transaction((tx) => fire(tx, Changed({}))))!;
   await deliverPending(outbox);
-  const deliveries = await storage.findDeliveries({ eventId });
+  const deliveries = await backendOf(storage).findDeliveries({ eventId });
   const idOf = (target: string): string => deliveries.find((one) => one.target === target)!.id;
   async function show(id: string): Promise<{ text: string; targets: string[] }> {
     await using terminal = startOnTerminal(new URL("../../../relay.ts", import.meta.url), { args: ["show", id], env });

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { it } from "node:test";
-import { drainOutbox, fireAll } from "../../../mod.ts";
+import { fireAll } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import { app } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Enough batches for a signal that follows the first to arrive before the last. */
 const MANY = 8000;
@@ -19,11 +21,12 @@ it("a bulk change stops cleanly on the first signal and reports progress", async
   await using outbox = bind(storage);
   const ids = await outbox.transaction((tx) => fireAll(tx, Array.from({ length: MANY }, (_, n) => Noted({ n }))));
   const cancelledNow = async () =>
-    (await storage.findDeliveries({ receiverKey: "note" })).filter(({ status }) => status === "cancelled").length;
+    (await backendOf(storage).findDeliveries({ receiverKey: "note" })).filter(({ status }) => status === "cancelled")
+      .length;
   // Rows change oldest first, and polling one row is faster than counting all.
   const stopped = async (args: readonly string[], input: string, first: string) => {
     const isBegun = async () => {
-      const [delivery] = await storage.findDeliveries({ receiverKey: "note", eventId: ids[0] as string });
+      const [delivery] = await backendOf(storage).findDeliveries({ receiverKey: "note", eventId: ids[0] as string });
       return delivery?.status === first;
     };
     await using resume = temporaryFile("resume");
@@ -71,7 +74,8 @@ it("a rate-limited requeue stops cleanly on the first signal and reports progres
   const dead = 200;
   await outbox.transaction((tx) => fireAll(tx, Array.from({ length: dead }, (_, n) => Noted({ n }))));
   await drainOutbox(outbox);
-  const statuses = async () => (await storage.findDeliveries({ receiverKey: "fail" })).map(({ status }) => status);
+  const statuses = async () =>
+    (await backendOf(storage).findDeliveries({ receiverKey: "fail" })).map(({ status }) => status);
   assert.deepEqual(await statuses(), Array(dead).fill("dead"));
   // A batch a second: it waits for nearly all of the time.
   await using command = startProcess(new URL("../../../relay.ts", import.meta.url), {

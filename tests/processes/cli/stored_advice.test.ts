@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createOutbox, deliverPending, drainOutbox, event, fire, receiver } from "../../../mod.ts";
+import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { MODULE_PLACEHOLDER } from "../../../src/util/command_line.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { temporaryFile } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const note = receiver(Noted, "note", () => {});
 
@@ -20,7 +22,7 @@ it("the command in the error of a delivery that a rollback left dead reruns only
   await using older = createOutbox({ storage, receivers: OLDER_RECEIVERS });
   await current.transaction((tx) => fire(tx, Noted({ n: 1 })));
   await drainOutbox(older);
-  const [row] = await storage.findDeliveries({ receiverKey: "fail" });
+  const [row] = await backendOf(storage).findDeliveries({ receiverKey: "fail" });
   assert.equal(row!.status, "dead");
 
   const values: Record<string, string> = { [MODULE_PLACEHOLDER]: app("function"), ID: row!.id };
@@ -29,5 +31,5 @@ it("the command in the error of a delivery that a rollback left dead reruns only
   assert.equal(code, 0, stderr);
   // This receiver always fails, so its own error shows that it has run. `note` would add a success.
   assert.deepEqual(await deliverPending(current), { dead: 1 });
-  assert.match((await storage.findDeliveries({ receiverKey: "fail" }))[0]!.lastError!, /no mail server/);
+  assert.match((await backendOf(storage).findDeliveries({ receiverKey: "fail" }))[0]!.lastError!, /no mail server/);
 });

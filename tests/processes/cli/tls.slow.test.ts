@@ -8,7 +8,7 @@ import postgres, { type Sql } from "postgres";
 import { withConnectionAdvice } from "../../../src/cli/connection_advice.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { createOutbox } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { postgresUrls } from "../../support/databases.ts";
@@ -75,7 +75,7 @@ describe("connecting to a Postgres server with TLS", () => {
 
   /** How the server sees the session, or the error that the command would print. */
   async function outcome(
-    open: (url: string) => Storage | Promise<Storage>,
+    open: (url: string) => Backend | Promise<Backend>,
     url: string,
     variables = "",
   ): Promise<string> {
@@ -89,7 +89,7 @@ describe("connecting to a Postgres server with TLS", () => {
     }
     try {
       await using outbox = createOutbox({ storage: await open(url), receivers: [] });
-      await outbox.storage.pendingMigrations();
+      await backendOf(outbox.storage).pendingMigrations();
       const [row] = await outbox.transaction(async (tx) =>
         await (tx.client as Sql)`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
       );
@@ -116,7 +116,11 @@ describe("connecting to a Postgres server with TLS", () => {
       driver === postgres ? WRONG_CA : TLS,
       SCRAM,
     ];
-    run(`a ${name} factory`, [...shared, binding], (url) => postgresStorage((options) => driver(url, options)));
+    run(
+      `a ${name} factory`,
+      [...shared, binding],
+      (url) => backendOf(postgresStorage((options) => driver(url, options))),
+    );
   }
   run(
     "a factory that drops options",
@@ -125,7 +129,7 @@ describe("connecting to a Postgres server with TLS", () => {
       "",
       /Cannot use sslrootcert/,
     ]],
-    (url) => postgresStorage(({ max }) => postgres(url, { max })),
+    (url) => backendOf(postgresStorage(({ max }) => postgres(url, { max }))),
   );
 
   it("warns about a client that ignores a setting and cannot be reconfigured", async () => {

@@ -5,6 +5,7 @@ import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import bind, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { app, commandHost, relay } from "../../support/cli/command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const places = { libSQL: () => Promise.resolve(temporaryFile()), Postgres: freshDatabase };
 
@@ -20,7 +21,9 @@ for (const [name, open] of Object.entries(places)) {
       await using host = commandHost(env);
       const command = (first: string, ...args: string[]) => host.relay([first, app("ordered"), ...args]);
       const succeeded = async () =>
-        (await storage.findDeliveries({ receiverKey: "walk" })).filter(({ status }) => status === "succeeded").length;
+        (await backendOf(storage).findDeliveries({ receiverKey: "walk" })).filter(({ status }) =>
+          status === "succeeded"
+        ).length;
       await command("run", "--once");
       const status = JSON.parse((await command("status")).stdout);
       assert.equal(status.blockedKeys, 1);

@@ -4,6 +4,7 @@ import { createOutbox, event, fire, receiver } from "@owed/outbox";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { app, commandHost } from "../../support/cli/command.ts";
 import { freshDatabase } from "../../support/databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const ARGUMENTS: Record<string, readonly string[]> = {
   requeue: ["--receiver", "mail"],
@@ -26,7 +27,7 @@ it("every command that a load error names works from DATABASE_URL and OWED_SCHEM
 
   await host.relay(["migrate"]);
   const Registered = event("registered", { key: () => "user-7" });
-  const storage = postgresStorage(database.url, { schema: "shop" });
+  const storage = backendOf(postgresStorage(database.url, { schema: "shop" }));
   await using outbox = createOutbox({ storage, receivers: [receiver(Registered, "mail", () => {})] });
   await outbox.transaction((tx) => fire(tx, Registered({})));
 

@@ -1,15 +1,8 @@
 import { env } from "node:process";
-import {
-  consumer,
-  event,
-  handle,
-  type IncomingMessage,
-  receiveMessage,
-  retryParked,
-  type Storage,
-} from "../../../mod.ts";
+import { consumer, event, handle, type IncomingMessage, receiveMessage, retryParked } from "../../../mod.ts";
 import { execute } from "../e2e/app.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 /** The processing steps at which the consumer can hang, in order. */
 export type Step = "claimed" | "worked" | "failed" | "kept" | "recorded";
@@ -35,7 +28,7 @@ export const fact: IncomingMessage = {
 };
 
 /** Runs the instructions. External work is simulated by a separate transaction. */
-export async function consume(storage: Storage, { site, fails, does, holds }: Orders): Promise<string[]> {
+export async function consume(storage: Backend, { site, fails, does, holds }: Orders): Promise<string[]> {
   const hold = async (step: Step): Promise<void> => {
     if (step !== holds) return;
     console.log(`holding ${step}`);
@@ -46,7 +39,7 @@ export async function consume(storage: Storage, { site, fails, does, holds }: Or
       const value: unknown = Reflect.get(target, verb, target);
       if (typeof value !== "function") return value;
       return async (...args: unknown[]) => {
-        const keeps = verb === "park" || verb === "bury";
+        const keeps = verb === "park" || verb === "deadLetter";
         if (keeps) await hold("failed");
         const result: unknown = await Reflect.apply(value, target, args);
         if (keeps) await hold("kept");

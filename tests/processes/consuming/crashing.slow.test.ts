@@ -7,6 +7,7 @@ import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { consume, type Orders } from "./crasher.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A migrated database of a test's own. */
 class Fixture implements AsyncDisposable {
@@ -30,7 +31,7 @@ class Fixture implements AsyncDisposable {
   }
 
   query(sql: string): Promise<Record<string, unknown>[]> {
-    return this.storage.transaction((tx) => execute(tx.client, sql));
+    return backendOf(this.storage).transaction((tx) => execute(tx.client, sql));
   }
 
   /** Starts a consumer process and kills it once it hangs. */
@@ -45,7 +46,7 @@ class Fixture implements AsyncDisposable {
 
   /** Consumes in this process, without crashing. */
   receive(more: Partial<Orders> = {}): Promise<string[]> {
-    return consume(this.storage, { site: "transaction", fails: false, does: "receive", ...more });
+    return consume(backendOf(this.storage), { site: "transaction", fails: false, does: "receive", ...more });
   }
 
   async effects(): Promise<number> {
@@ -107,7 +108,9 @@ for (const kind of ["Postgres", "libSQL"]) {
       it(`during a retry, once it has ${holds}: another worker takes over after the lease`, async () => {
         await using place = await Fixture.on(kind);
         assert.deepEqual(await place.receive({ fails: true }), ["parked"]);
-        await waitFor(async () => await place.storage.inbox.nextDue("crashing") === 0, { what: "it to be due" });
+        await waitFor(async () => await backendOf(place.storage).inbox.nextDue("crashing") === 0, {
+          what: "it to be due",
+        });
         await place.crash({ ...inside, does: "retry", holds });
         assert.equal(await place.effects(), 0);
         assert.deepEqual(await place.retried(), ["processed"]);
@@ -121,7 +124,7 @@ for (const kind of ["Postgres", "libSQL"]) {
         await place.crash({ ...outside, holds });
         assert.equal(await place.effects(), effects);
         assert.deepEqual(await place.receive(outside), ["duplicate"], "Not by the broker's copy");
-        const { inbox } = place.storage;
+        const { inbox } = backendOf(place.storage);
         const [gap] = await waitFor(async () => {
           const gaps = await inbox.gaps({ limit: 10 });
           return gaps.length > 0 ? gaps : undefined;

@@ -8,6 +8,7 @@ import { type Shop, shop } from "../../support/cli/shop.ts";
 import { readText } from "../../support/source_files.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { findPages } from "../../support/doc_pages.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A command in a page, and the JSON that it is said to print. */
 interface Printed {
@@ -47,14 +48,18 @@ describe("documented JSON output", () => {
     await given.command("run", "--limit", "2");
     await causedBy(first!, () => given.fire(1));
     const { storage } = given.outbox;
-    const claimed = await storage.claim({ worker: "w", receivers: [{ key: "note", leaseMs: 60_000 }], limit: 1 });
+    const claimed = await backendOf(storage).claim({
+      worker: "w",
+      receivers: [{ key: "note", leaseMs: 60_000 }],
+      limit: 1,
+    });
     const settlement = { kind: "retryAt", delayMs: 60_000, error: "Error: busy" } as const;
-    await storage.settle(claimed.map(({ fence }) => ({ fence, settlement })));
+    await backendOf(storage).settle(claimed.map(({ fence }) => ({ fence, settlement })));
     // Another application registers a receiver, which produces a finding.
-    await storage.announce({ app: "app", release: "2", receivers: ["elsewhere"] });
+    await backendOf(storage).announce({ app: "app", release: "2", receivers: ["elsewhere"] });
     const delivery = { receiverKey: "note", target: "acme", maxAttempts: 1, orderKey: null, dueAt: null };
     const later = { ...delivery, eventId: third!, dueInMs: 3_600_000 };
-    await storage.reopen([{ eventId: third!, deliveries: [later] }]);
+    await backendOf(storage).reopen([{ eventId: third!, deliveries: [later] }]);
     const report = {
       kind: "relay",
       host: "h",
@@ -66,7 +71,7 @@ describe("documented JSON output", () => {
       publishing: 0,
     };
     const lists = { lanes: ["default"], receivers: [], running: [], waits: [], suspended: [], heldTargets: [] };
-    await storage.heartbeats!.write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
+    await backendOf(storage).heartbeats!.write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
     const before = given.url.replace(/^file:/, "").replace(/\.db$/, "") + ".json";
     const { stdout } = await given.command("catalogue", "--json");
     await writeFile(before, stdout.replaceAll("cli.noted", "cli.gone"));

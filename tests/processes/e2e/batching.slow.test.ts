@@ -8,6 +8,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { Item, outbox as bind } from "./batching_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const ITEMS = 2000;
 
@@ -48,14 +49,14 @@ for (const kind of kinds) {
         frozen.kill("SIGSTOP");
       }
       const last = await relay("deno");
-      const settled = async () => (await storage.health()).owed === 0;
+      const settled = async () => (await backendOf(storage).health()).owed === 0;
       await waitFor(settled, { what: "nothing to be owed", everyMs: 100 });
       frozen.kill("SIGCONT");
       for (const one of [frozen, last]) one.kill("SIGTERM");
       for (const one of [frozen, last]) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
       const counted = await query("select n from items order by n");
       assert.deepEqual(counted.map(({ n }) => Number(n)), items.map((_, n) => n));
-      const rows = await storage.findDeliveries({ receiverKey: "tally" });
+      const rows = await backendOf(storage).findDeliveries({ receiverKey: "tally" });
       assert.ok(rows.length === ITEMS && rows.every(({ status }) => status === "succeeded"));
       assert.ok(rows.some(({ lapses }) => lapses > 0), "some claims have lapsed");
     });

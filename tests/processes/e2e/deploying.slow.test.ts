@@ -12,6 +12,7 @@ import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { GONE, outbox as bind, type Release } from "./deploying_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const app = new URL("./deploying_app.ts", import.meta.url);
 // Each release under a runtime of its own.
@@ -23,19 +24,19 @@ for (const kind of kinds) {
       await using database = kind === "Postgres" ? await freshDatabase() : temporaryFile();
       const { storage } = await openStorage(database.url);
       await storage.migrate();
-      await ledgerOf(storage).create();
-      await using outbox = bind(storage, "new");
+      await ledgerOf(backendOf(storage)).create();
+      await using outbox = bind(backendOf(storage), "new");
       const optionsOf = (release: Release) => ({
         runtime: runtimes[release],
         env: { DATABASE_URL: database.url, JOURNEY_RELEASE: release },
       });
       const startRelay = (release: Release) => startRelayProcess({ ...optionsOf(release), args: [app.pathname] });
       const statuses = async () => {
-        const rows = await storage.findDeliveries({});
+        const rows = await backendOf(storage).findDeliveries({});
         return new Set(rows.map(({ receiverKey, status }) => `${receiverKey} ${status}`));
       };
       const paid = (isOf: (key: string) => boolean) => async () =>
-        (await storage.findDeliveries({})).every(({ receiverKey, completedAt }) =>
+        (await backendOf(storage).findDeliveries({})).every(({ receiverKey, completedAt }) =>
           completedAt !== null || !isOf(receiverKey)
         );
 
@@ -72,7 +73,7 @@ for (const kind of kinds) {
         relay.kill("SIGTERM");
         assert.deepEqual(await exitOf(relay), { code: 0, signal: null });
       }
-      const beside = directSqlOf({ storage, table: tablesOf(storage), execute });
+      const beside = directSqlOf({ storage: backendOf(storage), table: tablesOf(backendOf(storage)), execute });
       const account = await readState(outbox, beside, { leaseAndPollMs: HANG_LIMIT_MS + 50 });
       assert.deepEqual(formatViolations(checkInvariants(account, { transactional: ["stock"], longestWaitMs: 0 })), []);
       assert.deepEqual([...new Set(account.rows.map(({ status }) => status))], ["succeeded"]);

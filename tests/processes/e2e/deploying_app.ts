@@ -3,10 +3,11 @@
  * removes and renames a receiver. Run as a process, it fires events until stdin closes.
  */
 import process from "node:process";
-import { createOutbox, type DeliveryContext, event, fire, type Outbox, receiver, type Storage } from "../../../mod.ts";
+import { createOutbox, type DeliveryContext, event, fire, type Outbox, receiver } from "../../../mod.ts";
 import { ledgerOf } from "../../proof/app.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 export type Release = "old" | "new";
 
@@ -28,7 +29,7 @@ const Placed = {
 };
 
 /** Builds the outbox of a release, by default this process's. */
-export function outbox(storage: Storage, release: Release = process.env.JOURNEY_RELEASE as Release): Outbox {
+export function outbox(storage: Backend, release: Release = process.env.JOURNEY_RELEASE as Release): Outbox {
   const ledger = ledgerOf(storage);
   const ofStock = async (_: unknown, ctx: DeliveryContext) => {
     const { client } = await ctx.transaction();

@@ -10,6 +10,7 @@ import {
 } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { execute, outbox as bind, Poison, Work } from "./app.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const APP = new URL("./app.ts", import.meta.url).pathname;
 
@@ -52,7 +53,7 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
   await storage.migrate();
   const query = (sql: string) => outbox.transaction((tx) => execute(tx.client, sql));
   await query("create table effects (n integer not null, attempt integer not null)");
-  const rows = (receiverKey: string) => storage.findDeliveries({ receiverKey });
+  const rows = (receiverKey: string) => backendOf(storage).findDeliveries({ receiverKey });
   return {
     url: database,
     ownUrl: own,

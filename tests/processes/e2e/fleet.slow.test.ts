@@ -6,6 +6,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { Work } from "./app.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 for (const kind of kinds) {
   describe(`a fleet on ${kind}`, () => {
@@ -28,7 +29,7 @@ for (const kind of kinds) {
           if (runs(relay).length > 5) return true;
           if (
             [one, two].every(({ stdout }) => stdout.includes("fired 150")) &&
-            (await here.outbox.storage.health()).owed === 0
+            (await backendOf(here.outbox.storage).health()).owed === 0
           ) {
             await here.outbox.transaction((tx) => fireAll(tx, Array.from({ length: 50 }, () => Work({ n: total++ }))));
           }

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { Deployment } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /**
  * Asserts that each committed event exists once, with one successful delivery per receiver and exactly one effect. The
@@ -10,7 +11,7 @@ export async function requireInvariants(
   committed: readonly number[],
   perhaps: readonly number[] = [],
 ): Promise<void> {
-  const events = await here.outbox.storage.findEvents({ name: "journey.work" });
+  const events = await backendOf(here.outbox.storage).findEvents({ name: "journey.work" });
   const numberOf = new Map(events.map(({ id, payload }) => [id, (JSON.parse(payload) as { n: number }).n]));
   const numbers = [...numberOf.values()].sort((a, b) => a - b);
   assert.equal(new Set(numbers).size, numbers.length, "A piece of work is there twice");

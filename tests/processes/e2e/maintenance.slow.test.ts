@@ -23,6 +23,7 @@ import { startPostgres, startStandby, switchOver } from "../../support/postgres_
 import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 interface Deposit {
   readonly account: number;
@@ -187,7 +188,7 @@ async function leaveBacklog(url: string): Promise<void> {
 
 async function createRoles(url: string): Promise<void> {
   await using owner = open(url);
-  await query(url, owner.storage.rolesScript()!);
+  await query(url, backendOf(owner.storage).rolesScript()!);
   await query(url, "create role shop login in role owed_relay; grant all on accounts, effects, effects_id_seq to shop");
 }
 

@@ -8,6 +8,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { execute } from "./app.ts";
 import { outbox as bind, Step } from "./ordered_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const KEYS = 100;
 /** Steps per key and transaction. */
@@ -63,7 +64,7 @@ for (const kind of kinds) {
       const allWork = async () => {
         if (began(killed!) > 200 && others.every((one) => began(one) > 0)) return true;
         // One relay can take all the work.
-        if ((await storage.health()).owed === 0) await fireRound();
+        if ((await backendOf(storage).health()).owed === 0) await fireRound();
         return false;
       };
       await waitFor(allWork, { what: "each relay to have its part", everyMs: 50 });
@@ -87,7 +88,7 @@ for (const kind of kinds) {
         return Number(row!.done) === KEYS * stepsPerKey;
       };
       await waitFor(done, { what: "every step to be taken", everyMs: 200 });
-      await waitFor(async () => (await storage.health()).owed === 0, { what: "nothing to be owed" });
+      await waitFor(async () => (await backendOf(storage).health()).owed === 0, { what: "nothing to be owed" });
       for (const one of others) one.kill("SIGTERM");
       for (const one of others) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
       const steps = await query("select walker, n from steps order by id");
@@ -96,7 +97,7 @@ for (const kind of kinds) {
         const taken = steps.filter(({ walker }) => walker === `k${key}`).map(({ n }) => Number(n));
         assert.deepEqual(taken, expected, `the steps of k${key}`);
       }
-      const rows = await storage.findDeliveries({ receiverKey: "walk" });
+      const rows = await backendOf(storage).findDeliveries({ receiverKey: "walk" });
       assert.equal(rows.length, KEYS * stepsPerKey);
       assert.ok(rows.every(({ status }) => status === "succeeded"));
       assert.ok(rows.some(({ attempts }) => attempts > 1), "some attempts have failed");

@@ -8,6 +8,7 @@ import { outbox as shop } from "../../../examples/shop/outbox.ts";
 import { createTables } from "../../../examples/shop/schema.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 it("a relay without an application delivers the shop's events", async () => {
   await using file = temporaryFile();
@@ -24,7 +25,7 @@ it("a relay without an application delivers the shop's events", async () => {
   await using run = startProcess(relay, { args: ["--once"], env: { DATABASE_URL: file.url } });
   assert.equal((await run.exited).code, 0, run.stderr.join("\n"));
   assert.ok(run.stdout.includes("mail to ada@example.com: Thank you for order 1: 49.00"), run.stdout.join("\n"));
-  const deliveries = await outbox.storage.findDeliveries({ eventId: eventId! });
+  const deliveries = await backendOf(outbox.storage).findDeliveries({ eventId: eventId! });
   assert.deepEqual(deliveries.map(({ receiverKey, status }) => [receiverKey, status]), [
     ["stock.reserve", "succeeded"],
     ["receipts.email", "succeeded"],

@@ -16,6 +16,7 @@ import { outbox as shop } from "../../../examples/shop/outbox.ts";
 import { serveApp } from "../../../src/http/serve.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { runtimePath } from "../../support/processes.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const token = "correct-horse-battery";
 
@@ -39,7 +40,7 @@ async function loaded(variables: Record<string, string>): Promise<HealthApp> {
 }
 
 async function statuses(outbox: Outbox, eventId: string): Promise<string[]> {
-  const rows = await outbox.storage.findDeliveries({ eventId });
+  const rows = await backendOf(outbox.storage).findDeliveries({ eventId });
   return rows.map(({ receiverKey, status }) => `${receiverKey} ${status}`);
 }
 

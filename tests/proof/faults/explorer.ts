@@ -1,5 +1,5 @@
 import { DatabaseUnreachable } from "../../../mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
@@ -35,7 +35,7 @@ export class Explorer implements AsyncDisposable {
   readonly #finisher: Workload;
   readonly #stack: AsyncDisposableStack;
 
-  private constructor(kind: BackendName, url: string, storage: Storage, stack: AsyncDisposableStack) {
+  private constructor(kind: BackendName, url: string, storage: Backend, stack: AsyncDisposableStack) {
     this.#kind = kind;
     this.#url = url;
     this.#stack = stack;
@@ -118,7 +118,7 @@ export class Explorer implements AsyncDisposable {
     // The server may still be running the dead process's last statement.
     const isDrained = async () => {
       await finisher.deliver();
-      const { owed, scheduled } = await storage.health();
+      const { owed, scheduled } = await backendOf(storage).health();
       return owed + scheduled === 0;
     };
     await waitFor(isDrained, { what: "the backlog to drain" }).catch(() => {});

@@ -1,7 +1,7 @@
 import { createClient } from "@libsql/client";
 import postgres from "postgres4";
 import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { type Phase, postgresWire } from "../../support/postgres_wire.ts";
 import type { BackendName } from "../backends.ts";
@@ -51,7 +51,7 @@ function onLibsql(url: string, gate: Gate, stack: AsyncDisposableStack): Gated {
   const client = gatedLibsql(createClient({ url }), heard);
   stack.defer(() => client.close());
   return {
-    storage: libsqlStorage(queuedClient(client)) as Storage,
+    storage: libsqlStorage(queuedClient(client)) as Backend,
     begin: async (work) => {
       const tx = await client.transaction("write");
       try {

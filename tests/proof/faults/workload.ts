@@ -4,7 +4,6 @@ import {
   deliverPending,
   deliverTask,
   type DeliveryContext,
-  drainOutbox,
   DuplicateEvent,
   event,
   fire,
@@ -19,6 +18,7 @@ import {
   type Storage,
   type TaskMessage,
 } from "../../../mod.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
@@ -30,6 +30,7 @@ import { ledgerOf } from "../app.ts";
 import type { Expectations } from "../checker.ts";
 import type { Ledger, Owed } from "../ledger.ts";
 import { Consumers } from "./messages.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 export const LEASE_MS = 600;
 export const expectations: Expectations = {
@@ -100,7 +101,7 @@ export class Workload {
 
   constructor(ways: WorkloadOptions) {
     this.#ways = ways;
-    const ledger = this.ledger = ledgerOf(ways.direct);
+    const ledger = this.ledger = ledgerOf(backendOf(ways.direct));
     const inTransaction = (key: string, options: ReceiverOptions = {}) =>
       receiver(Happened, key, async (_, ctx) => {
         const { client } = await ctx.transaction();
@@ -210,7 +211,7 @@ export class Workload {
 
   /** Fires an event with its change through the Postgres function. */
   async fireFromSql(): Promise<void> {
-    await this.#ways.direct.transaction(async ({ client }) => {
+    await backendOf(this.#ways.direct).transaction(async ({ client }) => {
       const sql = `select owed.fire('${Single.name}', '{"n":0}', 'one-key') as id from generate_series(1, 2)`;
       for (const { id } of await execute(client, sql)) {
         await this.ledger.changed(client, String(id), ["owed.fire", ...OWED.get(Single)!]);
@@ -280,7 +281,7 @@ export const SECTIONS: Readonly<Record<string, (workload: Workload) => Promise<u
   },
   async deliverOne(workload) {
     const [eventId] = await workload.fire(Happened, 1);
-    for (const { id } of await workload.outbox.storage.findDeliveries({ eventId: eventId! })) {
+    for (const { id } of await backendOf(workload.outbox.storage).findDeliveries({ eventId: eventId! })) {
       await deliverOne(workload.outbox, id);
     }
   },

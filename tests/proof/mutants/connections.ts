@@ -15,7 +15,7 @@ export const connectionMutants: readonly Mutant[] = [
     ["Connections: a slot is released once", "if (isReleased) return;", "", "keeps its capacity"],
     ["Connections: receivers wait outside the write queue", "singleWriter ? 1 : Infinity", "Infinity", "on libSQL"],
   ]),
-  ...mutantsOf("src/storage/connection/pool_identity.ts", "tests/postgres/storage/shared_pool.slow.test.ts", [
+  ...mutantsOf("src/storage/contract/pool.ts", "tests/postgres/storage/shared_pool.slow.test.ts", [
     [
       "Connections: the budget belongs to the pool",
       "pools.get(storage.capabilities)?.identity ?? ",

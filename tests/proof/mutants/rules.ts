@@ -293,8 +293,8 @@ export const ruleMutants: readonly Mutant[] = [
     ],
     [
       "a message of a lower rank is stale",
-      "        if (await isStale(work, scope)) {\n          await inbox.outrank(tx, row, clock.now());",
-      "        if (await isStale(work, scope) === null) {\n          await inbox.outrank(tx, row, clock.now());",
+      "        if (await isStale(work, scope)) {\n          await inbox.markStale(tx, row, clock.now());",
+      "        if (await isStale(work, scope) === null) {\n          await inbox.markStale(tx, row, clock.now());",
       "ranks",
     ],
   ]),

@@ -28,7 +28,7 @@ export const sqliteMutants: readonly Mutant[] = [
     ["SQLite: a failed fire deletes its event", "if (written?.length)", "if (false)", "no event"],
     [
       "SQLite: a failed fire that cannot be undone prevents the commit",
-      ".catch(() => tx.doom())",
+      ".catch(() => tx.markRollbackOnly())",
       ".catch(() => {})",
       "rolls the",
     ],
@@ -42,7 +42,7 @@ export const sqliteMutants: readonly Mutant[] = [
     ],
     [
       "SQLite: a failed fireSync that cannot be undone prevents the commit",
-      "tx.doom().catch(() => {});",
+      "tx.markRollbackOnly().catch(() => {});",
       "",
       "cannot delete",
     ],

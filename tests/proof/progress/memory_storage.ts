@@ -9,7 +9,8 @@ import type { PauseRecord, StoragePauses } from "../../../src/storage/contract/p
 import type { ClaimedDelivery, DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
 import type { Answer, Fence, FencedSettlement } from "../../../src/storage/contract/settlement.ts";
 import { targetDigest } from "../../../src/storage/contract/keys.ts";
-import type { Position, Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { Backend, Position } from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { StorageTargets, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Instant } from "../../../src/util/instant.ts";
 
@@ -352,9 +353,13 @@ function recordOf(row: Row, now: number): DeliveryRecord {
 }
 
 /** Creates an empty storage. Every call that takes `now` must pass it. */
-export function memoryStorage(): Storage {
+export function memoryStorage(): Backend {
   const table = new Table();
-  const tx: StorageTransaction = { client: {}, savepoint: (work) => work(tx), doom: () => unsupported("doom") };
+  const tx: StorageTransaction = {
+    client: {},
+    savepoint: (work) => work(tx),
+    markRollbackOnly: () => unsupported("markRollbackOnly"),
+  };
   const done = (): Promise<void> => Promise.resolve();
   const none = (): Promise<never[]> => Promise.resolve([]);
   const zero = (): Promise<number> => Promise.resolve(0);
@@ -369,7 +374,7 @@ export function memoryStorage(): Storage {
     );
   }
 
-  const storage: Partial<Storage> = {
+  const storage: Partial<Backend> = {
     ...missing("join", "yielding", "retract", "take", "acknowledge", "acknowledgeAll", "settleWithin", "reopen"),
     ...missing("findEvents", "wake", "listen", "migrate", "migrationScript", "rolesScript", "close"),
     name: "memory",
@@ -380,18 +385,18 @@ export function memoryStorage(): Storage {
     limits: limitsOf(table),
     pauses: pausesOf(),
     targets: targetsOf(table),
-    inbox: {} as Storage["inbox"],
+    inbox: {} as Backend["inbox"],
     operations: {
-      missingRights: none,
+      missingPrivileges: none,
       rememberSuccess: done,
       rememberSuccesses: done,
       lastSuccesses: (_, now) => Promise.resolve({ now: now!, successes: [] }),
-    } satisfies Partial<Storage["operations"]> as unknown as Storage["operations"],
+    } satisfies Partial<Backend["operations"]> as unknown as Backend["operations"],
     pendingMigrations: none,
     announce: () => Promise.resolve([]),
     strangers: none,
     endStalled: zero,
-    giveOrder: zero,
+    assignOrderKeys: zero,
     serialize: done,
     transaction: (work) => work(tx),
 
@@ -508,5 +513,5 @@ export function memoryStorage(): Storage {
       return Promise.resolve({ ...counts(table.receiverKeys), receivers });
     },
   };
-  return storage as Storage;
+  return storage as Backend;
 }

@@ -2,11 +2,21 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import * as owed from "../../../mod.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { realSleep } from "../../../src/util/clock.ts";
-import { eventCount, HORIZON_MS, LEASE_MS, POLL_MS, RATE_PERIOD_MS } from "./scenario.ts";
-import type { Limits, Load, ReceiverSpec, RelaySpec, Scenario } from "./scenario.ts";
+import {
+  eventCount,
+  HORIZON_MS,
+  LEASE_MS,
+  type Limits,
+  type Load,
+  POLL_MS,
+  RATE_PERIOD_MS,
+  type ReceiverSpec,
+  type RelaySpec,
+  type Scenario,
+} from "./scenario.ts";
 import { Process, Simulation, sleep } from "./simulation.ts";
 
 const RESTART_MS = 100;
@@ -100,7 +110,7 @@ function receiverOptions(spec: ReceiverSpec, mayBeEager: boolean): object {
 }
 
 /** Runs the scenario on an empty, migrated storage. */
-export async function run(storage: Storage, scenario: Scenario): Promise<History> {
+export async function run(storage: Backend, scenario: Scenario): Promise<History> {
   const simulation = new Simulation(realSleep);
   const history = new History(scenario);
   // Eager delivery yields only to relays with a recent heartbeat, and later heartbeats run in real time.

@@ -7,7 +7,7 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { nextTick } from "node:process";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Clock, realTimers } from "../../../src/util/clock.ts";
 import { Random } from "../random.ts";
 import { turn } from "../../support/wait_for.ts";
@@ -113,10 +113,10 @@ export class Process {
    * Failures are reported too, because a relay would only log them.
    */
   connect(
-    storage: Storage,
+    storage: Backend,
     onCall: (method: string, result: unknown) => void,
     onError: (error: unknown) => void,
-  ): Storage {
+  ): Backend {
     const { simulation } = this;
     const execute = async (method: string, send: () => unknown): Promise<unknown> => {
       try {

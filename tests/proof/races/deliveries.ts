@@ -1,6 +1,6 @@
 /** Calls that compete for a delivery or an event. */
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import type { ClaimedDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Fired, Given } from "../../suite/storage/given.ts";
 import { fireKeys, heads } from "../../suite/storage/ordered_given.ts";
@@ -52,12 +52,12 @@ const requeues = (given: Given, id: string): Contender => ({
 
 const reopensOrphan = (given: Given, id: string): Contender => ({
   waits: true,
-  run: async (by) => await completeStorage(by).operations.reopenOrphans([id], given.now) > 0,
+  run: async (by) => await backendOf(by).operations.reopenOrphans([id], given.now) > 0,
 });
 
 const prunes = (given: Given): Contender => ({
   async run(by) {
-    const request = { arm: "ordinary", retentionMs: 1, maxRows: 10, maxEvents: 10, stopping: [] } as const;
+    const request = { rule: "ordinary", retentionMs: 1, maxRows: 10, maxEvents: 10, blockingReceivers: [] } as const;
     return (await by.operations.prune(request, given.later(LATER_MS))).events > 0;
   },
 });
@@ -145,7 +145,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
 
   "two backfills of an order key": async (given) => {
     await given.fire();
-    return twice({ run: async (by) => await by.giveOrder(["stock.reserve"]) > 0 });
+    return twice({ run: async (by) => await by.assignOrderKeys(["stock.reserve"]) > 0 });
   },
 
   "a retry and an early claim": async (given) => {
@@ -180,7 +180,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a dismissal and the reopening of an orphan": async (given) => {
     const id = await orphanId(given);
     const dismisses: Contender = {
-      run: async (by) => await completeStorage(by).operations.dismiss([id], "removed", given.now) > 0,
+      run: async (by) => await backendOf(by).operations.dismiss([id], "removed", given.now) > 0,
     };
     return { contenders: [dismisses, reopensOrphan(given, id)] };
   },

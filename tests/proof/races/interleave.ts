@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createPool } from "mysql2";
 import { callObserved } from "../../../src/storage/mysql/drivers/mysql2.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { Given } from "../../suite/storage/given.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { mysqlUrl } from "../../support/mysql.ts";
@@ -13,7 +13,7 @@ import { mysqlBackend } from "../backends.ts";
 /** One side of a race. */
 export interface Contender {
   /** Resolves to whether it took effect. */
-  run(storage: Storage): Promise<boolean>;
+  run(storage: Backend): Promise<boolean>;
   /** Whether it may wait for the other's locks. */
   readonly waits?: boolean;
 }
@@ -70,21 +70,21 @@ class StatementGate {
 export class Interleaver implements AsyncDisposable {
   readonly #gate = new StatementGate();
   readonly #database: OpenDatabase;
-  readonly #gated: Storage;
+  readonly #gated: Backend;
   readonly #name: string;
 
   private constructor(database: OpenDatabase, name: string) {
     this.#database = database;
     this.#name = name;
     const uri = Object.assign(new URL(mysqlUrl()), { pathname: `/${name}` }).href;
-    this.#gated = mysqlStorage((options) =>
+    this.#gated = backendOf(mysqlStorage((options) =>
       createPool({ uri, ...options }).on("connection", (connection) => {
         const { query } = connection;
         const gated = (...args: unknown[]) =>
           this.#gate.pass((onEnd) => callObserved((...all) => Reflect.apply(query, connection, all), args, onEnd));
         Object.assign(connection, { query: gated });
       })
-    );
+    ));
   }
 
   static async open(): Promise<Interleaver> {

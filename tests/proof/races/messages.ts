@@ -94,7 +94,11 @@ export const messageRaces: Readonly<Record<string, Race>> = {
     reconciliation(given, { kind: "parked", counted: true, wait: { ms: 3_600_000 }, error: "no luck" }),
 
   "a replay and a discard of a dead message": async (given) => {
-    await given.storage.inbox.bury(MESSAGE, { attempts: 1, maxAttempts: 5, reason: "permanent", error: "" }, given.now);
+    await given.storage.inbox.deadLetter(
+      MESSAGE,
+      { attempts: 1, maxAttempts: 5, reason: "permanent", error: "" },
+      given.now,
+    );
     const ids = (await given.storage.inbox.dead({ limit: 1 })).map(({ id }) => id);
     const calls = (method: "replay" | "discard"): Contender => ({
       waits: true,

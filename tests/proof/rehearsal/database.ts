@@ -13,6 +13,7 @@ import { startPostgres } from "../../support/postgres_server.ts";
 import { mysqlError, postgresError, refusingProxy } from "../../support/refusing_proxy.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { directSqlIn } from "../ledger.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** One process's access to the database. */
 export interface Link {
@@ -110,7 +111,7 @@ export async function openMysql(): Promise<Database> {
     tables: PREFIXED_TABLES,
     query,
     open: (uri) => {
-      const storage = mysqlStorage((options) => createPool({ uri, ...options }));
+      const storage = backendOf(mysqlStorage((options) => createPool({ uri, ...options })));
       const { execute } = directSqlIn(storage);
       return { storage, execute, sendStaleStatement: (client) => execute(client, STALE_ON_MYSQL) };
     },

@@ -6,6 +6,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { directSqlIn } from "../ledger.ts";
 import { type Database, type Link, PREFIXED_TABLES, undoneBy } from "./database.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 export async function openLibsqlFile(): Promise<Database> {
   const file = temporaryFile();
@@ -14,7 +15,7 @@ export async function openLibsqlFile(): Promise<Database> {
   return {
     tables: PREFIXED_TABLES,
     link: () => Promise.resolve(linkTo(file.url)),
-    query: directSqlIn(admin.storage).query,
+    query: directSqlIn(backendOf(admin.storage)).query,
     // A file has one lock for all tables.
     lock: async () => {
       const client = createClient({ url: file.url });
@@ -38,7 +39,7 @@ function linkTo(url: string): Link {
     transactions = [...transactions.filter(({ closed }) => !closed), tx];
     return tx;
   };
-  const storage = libsqlStorage(queuedClient(onVirtualClock(client)));
+  const storage = backendOf(libsqlStorage(queuedClient(onVirtualClock(client))));
   const sever = (): void => [...transactions, client].forEach((open) => open.close());
   // SQLite prepares a statement again by itself, so it cannot be made to send this error.
   const sendStaleStatement = () => Promise.reject(new LibsqlError("database schema has changed", "SQLITE_SCHEMA"));

@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import {
-  assertFired,
   cancelDeliveries,
   checkOutbox,
   consumer,
   createOutbox,
   deliverPending,
   type DeliveryContext,
-  drainOutbox,
   event,
   fire,
   handle,
@@ -20,6 +18,8 @@ import {
   receiver,
   type Tx,
 } from "../../../mod.ts";
+import { assertFired } from "../../../src/testing/assert_fired.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { withOrm } from "../../../src/adapters/mod.ts";
 import { missingTable, TRANSACTION_ENDED } from "../../support/database_errors.ts";
 import { startProcess } from "../../support/processes.ts";
@@ -28,6 +28,7 @@ import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
 import { type Fixture, isOnMysql, ON_PG, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
 import { resetOutbox } from "../../../src/testing/mod.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
 const Checked = event<{ id: number }>("checked");
@@ -571,7 +572,9 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
       });
 
       it("refuses an adapter that uses another connection", async () => {
-        const storage = withOrm(orm.storage, { ...orm.adapter, transaction: (_, work) => orm.transaction(work) });
+        const storage = backendOf(
+          withOrm(orm.storage, { ...orm.adapter, transaction: (_, work) => orm.transaction(work) }),
+        );
         await assert.rejects(storage.transaction(fail), /on another connection/);
       });
     }

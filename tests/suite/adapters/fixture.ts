@@ -4,7 +4,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../../src/adapters/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import type { PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { installTools } from "../../../tools/install.ts";
 import { guidePrograms } from "./guide_programs.ts";
@@ -38,7 +38,7 @@ export function isOnMysql(name: OrmName): name is MysqlOrmName {
 export interface Fixture<Trx = unknown, Client = unknown> {
   readonly root: unknown;
   /** Without the adapter. */
-  readonly storage: Storage<Client>;
+  readonly storage: Backend<Client>;
   readonly adapter: OrmAdapter<Trx, NoInfer<Client>>;
   transaction(work: (trx: Trx) => Promise<void>): Promise<unknown>;
   nested(trx: Trx, work: (trx: Trx) => Promise<void>): Promise<unknown>;

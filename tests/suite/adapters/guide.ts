@@ -12,6 +12,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { certifiedDatabase } from "./certified_database.ts";
 import { ormsFolder } from "./fixture.ts";
 import { WITH_ADAPTER } from "./guide_programs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const SLOW = { timeout: 240_000 };
 const ORDERS = 200;
@@ -86,7 +87,7 @@ export function ormGuide(): void {
       const [cwd, url] = [copyExample(), database.url];
       const sql = postgres(url, { max: 2 });
       await using _ = { [Symbol.asyncDispose]: () => sql.end() };
-      const storage = postgresStorage(sql);
+      const storage = backendOf(postgresStorage(sql));
       await drizzleKit(cwd, url, "generate", "--custom", "--name", "owed");
       const [migration] = globSync(`${cwd}/drizzle/**/*.sql`);
       writeFileSync(migration!, storage.migrationScript().replace(/^(begin|commit);\n/gm, ""));

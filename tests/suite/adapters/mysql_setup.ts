@@ -7,6 +7,7 @@ import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { startProcess } from "../../support/processes.ts";
 import { ormsFolder } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("placed");
 
@@ -24,7 +25,7 @@ export function mysqlSetup(): void {
       await assert.rejects(place(), { name: "TypeError", message: /kyselyAdapter\(db, pool\).*lendThrough\(pool\)/ });
       lendThrough(pool.promise());
       await place();
-      assert.equal((await outbox.storage.findEvents({})).length, 1);
+      assert.equal((await backendOf(outbox.storage).findEvents({})).length, 1);
     });
 
     it("refuses a connection in place of the pool", async () => {

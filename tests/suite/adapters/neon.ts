@@ -4,6 +4,7 @@ import { drizzleAdapter, prismaAdapter } from "../../../src/adapters/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { ormsFolder } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** What is particular to Neon's driver. Its pool also runs the adapters' contract. */
 export function neonDriver(): void {
@@ -27,7 +28,9 @@ export function neonDriver(): void {
       const { neonPool } = await import(`${ormsFolder}neon.ts`);
       const { pool, stopProxy } = neonPool(url);
       stopProxy();
-      await assert.rejects(postgresStorage(pool).transaction(() => Promise.resolve()), { name: "DatabaseUnreachable" });
+      await assert.rejects(backendOf(postgresStorage(pool)).transaction(() => Promise.resolve()), {
+        name: "DatabaseUnreachable",
+      });
     });
   });
 }

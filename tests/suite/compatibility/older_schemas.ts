@@ -6,7 +6,6 @@ import {
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   fire,
   handle,
   MigrationsMissing,
@@ -14,15 +13,17 @@ import {
   receiver,
   retryParked,
 } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import * as app from "./app.ts";
 import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Every schema of MySQL can record an outcome. */
 export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
   describe(`code deployed before migrate, on ${backend}`, () => {
     it("fires, and every way to deliver fails before it runs a handler", async () => {
       await using database = await releasedDatabase("0.1.0", backend);
-      const storage = openStorage(backend, database.url);
+      const storage = backendOf(openStorage(backend, database.url));
       let calls = 0;
       const work = () => void calls++;
       await using outbox = app.outbox(storage, work);

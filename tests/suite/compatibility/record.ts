@@ -36,6 +36,7 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 import * as app from "./app.ts";
 import { execute, openStorage } from "./databases.ts";
 import { recordingUrl, releases } from "./releases.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** The lease of the delivery that holds up an erasure. */
 const RUNNING_LEASE_MS = 3_000;
@@ -49,7 +50,7 @@ function failAs(state: string): void {
   if (["failed", "parked"].includes(state)) throw new Error("gateway timed out");
 }
 
-async function populate(storage: Storage): Promise<void> {
+async function populate(storage: Backend): Promise<void> {
   await storage.migrate();
   await using outbox = app.outbox(storage, (_, ctx) => failAs(ctx.receiverKey));
   for (const id of [1, 2]) {
@@ -150,7 +151,7 @@ async function populateOffers(storage: Storage): Promise<void> {
 }
 
 /** Leaves a dismissed delivery, a dead one, and the application's declarations. Its outbox stays open too. */
-async function populateLedger(storage: Storage): Promise<void> {
+async function populateLedger(storage: Backend): Promise<void> {
   const ledger = app.ledger(storage, () => failAs("dead"));
   for (const id of [1, 2]) await ledger.transaction((tx) => fire(tx, app.EntryPosted({ id, note: "" })));
   assert.deepEqual(await deliverPending(ledger, { workerId: "old-relay" }), { dead: 2 });
@@ -271,7 +272,7 @@ async function captureHeartbeats(): Promise<{ worker: string; report: string }[]
     runRelay(outbox, { signal: stop.signal, workerId: "old-relay" }),
     runConsumer(app.billing(outbox), inProcessBroker(), { signal: stop.signal, workerId: "old-consumer" }),
   ]);
-  const read = async () => (await outbox.storage.heartbeats!.read())!;
+  const read = async () => (await backendOf(outbox.storage).heartbeats!.read())!;
   await waitFor(async () => (await read()).length === 2, { what: "two heartbeats" });
   const records = await read();
   stop.abort();
@@ -303,17 +304,17 @@ async function dumpMysql({ url, query }: MysqlDatabase): Promise<string> {
 const heartbeats = await captureHeartbeats();
 
 await using file = temporaryFile();
-await populate(openStorage("libsql", file.url));
+await populate(backendOf(openStorage("libsql", file.url)));
 await fireSynchronously(file.path);
 write("libsql.sql", execFileSync("sqlite3", [file.path, ".dump"], { encoding: "utf8" }));
 
 await using database = await freshDatabase();
-await populate(openStorage("postgres", database.url));
+await populate(backendOf(openStorage("postgres", database.url)));
 await fireLargeIntegers(database.url);
 await fireFromSql(database.url);
 const dump = execFileSync("pg_dump", ["--inserts", "--no-owner", "--no-acl", database.url], { encoding: "utf8" });
 write("postgres.sql", dump.replaceAll(/^(--.*|\\(un)?restrict .*)?\n/gm, ""));
 
 await using mysql = await freshMysqlDatabase();
-await populate(openStorage("mysql", mysql.url));
+await populate(backendOf(openStorage("mysql", mysql.url)));
 write("mysql.sql", await dumpMysql(mysql));

@@ -5,7 +5,6 @@ import {
   deadDeliveries,
   deliverOne,
   deliverPending,
-  drainOutbox,
   DuplicateEvent,
   erase,
   fire,
@@ -27,11 +26,13 @@ import {
   showEvent,
   showMessage,
 } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { createHealthApp } from "@owed/outbox/http";
 import { backgroundWork } from "../../support/relay.ts";
 import * as app from "./app.ts";
 import { type Backend, execute, openStorage, releasedDatabase } from "./databases.ts";
 import { isSince, type Release } from "./releases.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const twice = (...rows: string[]) => [...rows, ...rows].sort();
 
@@ -44,7 +45,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
   describe(`a ${backend} database of ${release}`, () => {
     it("migrates, keeps every delivery and drains", async () => {
       await using database = await releasedDatabase(release, backend);
-      const storage = openStorage(backend, database.url);
+      const storage = backendOf(openStorage(backend, database.url));
       const delivered: string[] = [];
       await using outbox = app.outbox(storage, (order, ctx) => {
         assert.deepEqual([order.note, ctx.key, ctx.actor, ctx.occurredAt], [
@@ -161,7 +162,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
       await using outbox = app.outbox(openStorage(backend, database.url));
       await outbox.storage.migrate();
       await deliverPending(outbox);
-      const [row] = await outbox.storage.findDeliveries({ receiverKey: "failed" });
+      const [row] = await backendOf(outbox.storage).findDeliveries({ receiverKey: "failed" });
       const delivery = (await showEvent(outbox, row!.eventId))!.deliveries.find(({ id }) => id === row!.id)!;
       const [message] = await showMessage(outbox, "parked");
       assert.equal(delivery.status, "succeeded");
@@ -241,7 +242,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
       await using outbox = app.offers(openStorage(backend, database.url), () => calls++);
       await outbox.storage.migrate();
       await deliverPending(outbox);
-      const [row] = await outbox.storage.findDeliveries({ receiverKey: "controlled.remind" });
+      const [row] = await backendOf(outbox.storage).findDeliveries({ receiverKey: "controlled.remind" });
       assert.deepEqual([row!.status, calls], ["cancelled", 0]);
       assert.ok(row!.lastError?.includes(app.NOTE), `${row!.lastError}`);
       await replayEvents(outbox, [row!.eventId]);
@@ -252,7 +253,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
       await using database = await releasedDatabase(release, backend);
       await using outbox = app.offers(openStorage(backend, database.url));
       await outbox.storage.migrate();
-      const { eventId } = (await outbox.storage.findDeliveries({ receiverKey: "controlled.audit" }))[0]!;
+      const { eventId } = (await backendOf(outbox.storage).findDeliveries({ receiverKey: "controlled.audit" }))[0]!;
       assert.deepEqual((await erase(outbox, { key: "offer-2", dryRun: true })).causedEventIds, [eventId]);
       assert.equal((await showEvent(outbox, eventId))!.isErased, undefined);
       await erase(outbox, { key: "offer-2", includeCaused: true });
@@ -274,7 +275,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
         await using outbox = app.ledger(openStorage(backend, database.url), ({ id }) => void booked.push(id));
         await outbox.storage.migrate();
         const receivers = ["controlled.book"];
-        const [dismissed, dead] = await outbox.storage.findDeliveries({ receiverKey: "controlled.book" });
+        const [dismissed, dead] = await backendOf(outbox.storage).findDeliveries({ receiverKey: "controlled.book" });
         assert.deepEqual([dismissed!.status, dismissed!.attempts], ["cancelled", 1]);
         assert.equal(dismissed!.lastError, `${dead!.lastError}\nDismissed: ${app.NOTE}`);
         const { fingerprint } = (await deadDeliveries(outbox, { receivers }))[0]!;
@@ -293,7 +294,9 @@ export function describeStoredData(release: Release, backend: Backend): void {
         await outbox.storage.migrate();
         const remainingAt = async (date: string) => {
           await pruneEvents(outbox, { now: new Date(date) });
-          return (await outbox.storage.findDeliveries({ receiverKey: "controlled.book" })).map(({ status }) => status);
+          return (await backendOf(outbox.storage).findDeliveries({ receiverKey: "controlled.book" })).map((
+            { status },
+          ) => status);
         };
         assert.deepEqual(await remainingAt("2060-01-01"), ["cancelled", "dead"]);
         // Without the declarations, the retention would be unknown.
@@ -452,7 +455,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
         (id, ctx) => void delivered.push([id, ctx.key]),
       );
       await outbox.storage.migrate();
-      for (const { id } of await outbox.storage.findDeliveries({ receiverKey: "controlled.account" })) {
+      for (const { id } of await backendOf(outbox.storage).findDeliveries({ receiverKey: "controlled.account" })) {
         await deliverOne(outbox, id);
       }
       assert.deepEqual(delivered, [app.LARGE_ID, 2 ** 60].map((id) => [id, `account-${id}`]));

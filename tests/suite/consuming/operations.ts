@@ -105,7 +105,7 @@ export const operationsCases: Cases = {
     const { inbox } = given.storage;
     for (const id of upTo(501).map(String)) {
       const row = { ...message({ id }), consumer: "billing", messageId: id, version: 1 };
-      await inbox.bury(row, { attempts: 1, maxAttempts: 5, reason: "permanent", error: "gone" });
+      await inbox.deadLetter(row, { attempts: 1, maxAttempts: 5, reason: "permanent", error: "gone" });
     }
     let looks = 0;
     const dead: typeof inbox.dead = async (filter) => {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { PermanentFailure, receiveMessage, type Storage } from "../../../mod.ts";
 import { advanceKey } from "../../../src/operations/recover/advance_key.ts";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { WAITS_FOR_KEY } from "../../../src/storage/contract/message_order.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { billing, type Cases, comeDue, deadIds, type Given, inbox } from "./given.ts";
@@ -20,7 +20,7 @@ function watchingLocks(given: Given, onLock: () => void): Storage {
 async function queueOfTwo(given: Given) {
   const failing = billing(given, () => assert.fail("no luck"), { ordered: true });
   for (const sent of [message(), message()]) await receiveMessage(failing, sent);
-  const { messageOrder } = completeStorage(given.storage);
+  const { messageOrder } = backendOf(given.storage);
   const [first, second] = await messageOrder.first(KEY);
   return { messageOrder, first: first!, second: second! };
 }
@@ -52,7 +52,7 @@ export const orderedRaceCases: Cases = {
     await given.storage.inbox.settle((await given.storage.inbox.claim(CLAIM))[0]!.fence, { kind: "processed" });
 
     const waits = Promise.withResolvers<unknown>();
-    const rival = { storage: completeStorage(watchingLocks(given, () => waits.resolve(null))), clock: systemClock };
+    const rival = { storage: backendOf(watchingLocks(given, () => waits.resolve(null))), clock: systemClock };
     const passing = Promise.withResolvers<void>();
     const dead = await deadIds(given);
     const replayed = passing.promise.then(() => given.storage.inbox.replay(dead)).then(() => advanceKey(rival, KEY));
@@ -61,7 +61,7 @@ export const orderedRaceCases: Cases = {
       if (!given.oneWriter) await Promise.race([waits.promise, replayed]);
       return await messageOrder.reschedule(...args);
     };
-    const storage = completeStorage(given.changed({ messageOrder: { reschedule } } as Partial<Storage>));
+    const storage = backendOf(given.changed({ messageOrder: { reschedule } } as Partial<Storage>));
     await advanceKey({ storage, clock: systemClock }, KEY);
     await replayed;
     const claimed = await given.storage.inbox.claim(CLAIM);

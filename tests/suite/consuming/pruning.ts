@@ -18,6 +18,7 @@ import { parkDue } from "./park_due.ts";
 import { message, OrderPlaced } from "./samples.ts";
 import { Source } from "./source.ts";
 import { start } from "./worker.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 /** As in a new process. No test lasts until its second prune is due. */
 function cold(given: Given, settings: ConsumerSettings = {}, work: Handler = () => {}): Consumer {
@@ -195,7 +196,7 @@ export const pruningCases: Cases = {
 };
 
 /** Checks `retryParked` on a storage whose role may not delete from the inbox. */
-export async function retriesWithoutPruning(storage: Storage): Promise<void> {
+export async function retriesWithoutPruning(storage: Backend): Promise<void> {
   const handlers = { "order.placed": handle(OrderPlaced, () => {}) };
   const instant = { milliseconds: 1 };
   const one = consumer("billing", { storage, handlers, window: instant, settings: { pruneEvery: instant } });

@@ -21,10 +21,12 @@ import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
 import { recordLogs } from "../outbox/logs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const place = (outbox: Outbox, length: number) => fireAll(outbox, Array.from({ length }, () => Placed({ id: "a" })));
-const statuses = async ({ storage }: Outbox) => (await storage.findDeliveries({})).map(({ status }) => status);
+const statuses = async ({ storage }: Outbox) =>
+  (await backendOf(storage).findDeliveries({})).map(({ status }) => status);
 
 function refuse(): never {
   throw new PermanentFailure("refused");

@@ -25,6 +25,7 @@ import { assertEscaped, ERROR, NAME, TEXT } from "../../support/control_characte
 import type { Backend } from "./backends.ts";
 import { DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
 const idsIn = (text: string) => Array.from(text.matchAll(/ #(\d+) /g), ([, id]) => Number(id));
@@ -38,7 +39,7 @@ function hooks(...targets: string[]) {
 }
 
 async function statuses({ storage }: Outbox): Promise<Record<string, string>> {
-  const rows = Map.groupBy(await storage.findDeliveries({}), ({ target }) => target);
+  const rows = Map.groupBy(await backendOf(storage).findDeliveries({}), ({ target }) => target);
   return Object.fromEntries([...rows].map(([target, own]) => [target, own.map(({ status }) => status).join(" ")]));
 }
 
@@ -189,7 +190,9 @@ export function deliveryPageTests(backend: Backend): void {
       await deliverPending(shop.outbox);
       await erase(shop.outbox, { eventIds: [erased!] });
       await fireAll(shop.outbox, orders("c"));
-      const [pending, cancelled] = (await shop.outbox.storage.findDeliveries({})).slice(8).map(({ id }) => id);
+      const [pending, cancelled] = (await backendOf(shop.outbox.storage).findDeliveries({})).slice(8).map(({ id }) =>
+        id
+      );
       await cancelDeliveries(shop.outbox, { deliveryIds: [cancelled!], reason: "obsolete" });
       const markup = await (await shop.get("deliveries")).text();
       assert.deepEqual(Array.from(markup.matchAll(/data-actions="([^"]*)"/g), ([, actions]) => actions).reverse(), [
@@ -241,8 +244,15 @@ export function deliveryPageTests(backend: Backend): void {
       ]);
       await fire(shop.outbox, Placed({ id: "a" }));
       const { storage } = shop.outbox;
-      const [claimed] = await storage.claim({ worker: "w", receivers: [{ key: "mail", leaseMs: 60_000 }], limit: 1 });
-      await storage.settle([{ fence: claimed!.fence, settlement: { kind: "postponed", delayMs: 3_600_000 } }]);
+      const [claimed] = await backendOf(storage).claim({
+        worker: "w",
+        receivers: [{ key: "mail", leaseMs: 60_000 }],
+        limit: 1,
+      });
+      await backendOf(storage).settle([{
+        fence: claimed!.fence,
+        settlement: { kind: "postponed", delayMs: 3_600_000 },
+      }]);
       for (const [status, shown] of [["pending", "mail Pending"], ["scheduled", "remind Scheduled"]] as const) {
         const [id] = idsIn(await shop.read(`deliveries&status=${status}`));
         assert.match(await shop.read(`delivery&id=${id}`), new RegExp(`Attempts ${shown} `));

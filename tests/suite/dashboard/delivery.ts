@@ -15,6 +15,7 @@ import {
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
 import { type Backend, openBackend } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const BLOCKING = { ordered: true, onDead: "block" } as const;
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
@@ -59,7 +60,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, BLOCKING)]);
       const id = await fire(shop.outbox, Placed({ id: "personal-key" }));
       const receivers = [{ key: "ship", leaseMs: 3_600_000, blocksOnDead: true }];
-      await shop.outbox.storage.claimOrdered({ worker: "w", receivers, limit: 1, window: 10 });
+      await backendOf(shop.outbox.storage).claimOrdered({ worker: "w", receivers, limit: 1, window: 10 });
       assert.equal((await erase(shop.outbox, { eventIds: [id!] })).running, 1);
       const page = await shop.read("delivery&id=1");
       assert.equal(payloadOn(page), "Withheld: the event was erased.");
@@ -146,7 +147,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await deliverPending(shop.outbox);
       await fireAll(shop.outbox, orders("a#1"));
       // MySQL may skip ids between fires.
-      const [eu, us] = (await shop.outbox.storage.findDeliveries({})).slice(2).map(({ id }) => id);
+      const [eu, us] = (await backendOf(shop.outbox.storage).findDeliveries({})).slice(2).map(({ id }) => id);
       const dead = await shop.read("delivery&id=1");
       assert.match(dead, /This delivery blocks the key a#1 for target eu/);
       assert.match(dead, /or unblock the key for all targets\./);

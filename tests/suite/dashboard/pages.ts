@@ -24,6 +24,7 @@ import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
@@ -92,7 +93,7 @@ export function pageTests(backend: Backend): void {
         clock,
       );
       const oldest = await fire(shop.outbox, Placed({ id: "a" }));
-      const [delivery] = await shop.outbox.storage.findDeliveries({ eventId: oldest!, receiverKey: "mail" });
+      const [delivery] = await backendOf(shop.outbox.storage).findDeliveries({ eventId: oldest!, receiverKey: "mail" });
       clock.advance({ seconds: 90 });
       await fire(shop.outbox, Placed({ id: "b" }));
       assert.match(
@@ -109,7 +110,7 @@ export function pageTests(backend: Backend): void {
       clock.advance({ hours: 2 });
       assert.match(await shop.read("receiver&key=mail"), /last success 2h ago .* No stored successes in the last hour/);
       assert.match(await shop.read("receiver&key=mail&period=day"), /2 succeeded .* 1 day ago 2 deliveries/);
-      await shop.outbox.storage.operations.rememberSuccess("mail", BigInt(+clock.date - 5000) * 1000n);
+      await backendOf(shop.outbox.storage).operations.rememberSuccess("mail", BigInt(+clock.date - 5000) * 1000n);
       assert.match(await shop.read("receiver&key=mail&period=day"), /last success 5s ago .* 2 succeeded /);
     });
 
@@ -166,7 +167,7 @@ export function pageTests(backend: Backend): void {
       const clock = new ManualClock();
       await using shop = await openShop(backend, [mail], clock);
       const report = JSON.stringify({ kind: "consumer" });
-      await shop.outbox.storage.heartbeats!.write("worker", report, 3_600_000, BigInt(+clock.date) * 1000n);
+      await backendOf(shop.outbox.storage).heartbeats!.write("worker", report, 3_600_000, BigInt(+clock.date) * 1000n);
       assert.doesNotMatch(await shop.read(""), /lost/);
       clock.advance({ seconds: 30 });
       assert.match(await shop.read(""), /1 worker is lost/);
@@ -187,7 +188,7 @@ export function pageTests(backend: Backend): void {
       await fireAll(shop.outbox, orders("timeout 1", "timeout 2", "bounced", "fine"));
       await deliverPending(shop.outbox);
       assert.match(await shop.read("failures"), /Dead mail 2 deliveries .*timeout .* Dead mail 1 delivery .*bounced/);
-      const samples = shop.outbox.storage.samples!;
+      const samples = backendOf(shop.outbox.storage).samples!;
       assert.deepEqual((await samples.failures("mail", 2)).map(({ id }) => id).sort(), ["2", "3"]);
       assert.deepEqual((await samples.activity(2)).map(([, status]) => status), ["succeeded", "dead"]);
       const group = `requeue&receiver=mail&fingerprint=${fingerprintOf("PermanentFailure: timeout 1")}`;
@@ -304,7 +305,7 @@ export function pageTests(backend: Backend): void {
       }
       {
         // The overview counts the messages without reading their errors.
-        const samples = shop.outbox.storage.samples!;
+        const samples = backendOf(shop.outbox.storage).samples!;
         using restore = new DisposableStack();
         restore.adopt(samples.messageErrors!, (original) => samples.messageErrors = original);
         samples.messageErrors = () => assert.fail("read the errors");
@@ -317,7 +318,7 @@ export function pageTests(backend: Backend): void {
         return [groups.reduce((sum, { count }) => sum + count, 0), isPartial];
       };
       assert.deepEqual([await totalOf(2), await totalOf(4)], [[3, true], [4, false]]);
-      const sampled = await shop.outbox.storage.samples!.messages(2);
+      const sampled = await backendOf(shop.outbox.storage).samples!.messages(2);
       assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);
       assert.match(await shop.read("message&id=invalid"), /billing Dead .* Attempt 1 failed/);
       for (const [action, error, count] of [["discard", "invalid", 1], ["replay", "closed1", 2]]) {
@@ -332,7 +333,7 @@ export function pageTests(backend: Backend): void {
 
     it("say when a list of failures is partial", async () => {
       await using shop = await openShop(backend, [mail]);
-      const samples = shop.outbox.storage.samples!;
+      const samples = backendOf(shop.outbox.storage).samples!;
       const dead = (owner: string, count: number): Promise<ErrorCounts[]> =>
         Promise.resolve([{ owner, status: "dead", errors: [["Error: refused", "", count, 0, 0, "1"]] }]);
       samples.deliveryErrors = (_, size) => dead("mail", size!);

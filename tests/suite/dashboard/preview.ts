@@ -15,6 +15,7 @@ import { Preview } from "../../../src/operations/shared/preview.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { openShop, Placed } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const olderThan = { days: 1 };
 
@@ -34,7 +35,7 @@ export function previewTests(backend: Backend): void {
       assert.deepEqual(result, { events: 502, deliveries: 1 });
       clock.advance({ days: 2 });
       assert.deepEqual(await pruneEvents(outbox, { olderThan, ...preview.options }), result);
-      assert.deepEqual((await outbox.storage.operations.latestEvents(9)).map(({ id }) => id), [recent]);
+      assert.deepEqual((await backendOf(outbox.storage).operations.latestEvents(9)).map(({ id }) => id), [recent]);
     });
 
     it("keeps a limited prune to the same large event", async () => {
@@ -54,7 +55,7 @@ export function previewTests(backend: Backend): void {
       assert.deepEqual(result, { events: 1, deliveries: 5 });
       await deliverPending(outbox);
       assert.deepEqual(await pruneEvents(outbox, { ...options, ...preview.options }), result);
-      assert.deepEqual(await outbox.storage.operations.unknownEvents(ids), [ids[1]]);
+      assert.deepEqual(await backendOf(outbox.storage).operations.unknownEvents(ids), [ids[1]]);
     });
 
     it("keeps a backfill from new targets, and from deliveries that were still owed", async () => {
@@ -69,7 +70,7 @@ export function previewTests(backend: Backend): void {
       targets.push("later");
       await deliverPending(outbox);
       await backfill(outbox, "hook", { allowRepeats: true, ...preview.options });
-      assert.deepEqual((await storage.findDeliveries({})).map(({ target }) => target), ["missing"]);
+      assert.deepEqual((await backendOf(storage).findDeliveries({})).map(({ target }) => target), ["missing"]);
     });
   });
 }

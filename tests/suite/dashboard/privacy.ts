@@ -18,6 +18,7 @@ import { testOutbox } from "../../../src/testing/mod.ts";
 import { backgroundWork } from "../../support/relay.ts";
 import { type Backend, openBackend } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Joined = event<{ email: string }>("user.joined", { key: ({ email }) => `user-${email}`, private: ["email"] });
 const EMAILS = ["ann@mail.example", "bob@mail.example"];
@@ -101,7 +102,7 @@ export function privacyTests(backend: Backend): void {
       await using users = await openUsers(backend);
       const { outbox, storage } = users;
       const { get, read } = clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
-      const shown = await read(`event&id=${(await storage.findEvents({}))[0]!.id}`);
+      const shown = await read(`event&id=${(await backendOf(storage).findEvents({}))[0]!.id}`);
       const masked = (field: string) => encodeURIComponent(new RegExp(`\\S*#${field}:[\\w/-]+`).exec(shown)![0]);
       const pages = { key: "events", target: "deliveries", correlationId: "flow", actor: "event" };
       for (const [field, page] of Object.entries(pages)) {
@@ -112,7 +113,10 @@ export function privacyTests(backend: Backend): void {
       assert.match(await (await openForm(outbox, `unblock&receiver=crm&key=${masked("key")}`))(), /Skipped 1 dead/);
       assert.equal((await outboxHealth(outbox)).blockedKeys, 1);
       assert.match(await (await openForm(outbox, `erase&key=${masked("key")}`))(), /Erased 6 records/);
-      assert.deepEqual((await storage.findEvents({})).flatMap(({ actor }) => actor ?? []), [EMAILS[1], EMAILS[1]]);
+      assert.deepEqual((await backendOf(storage).findEvents({})).flatMap(({ actor }) => actor ?? []), [
+        EMAILS[1],
+        EMAILS[1],
+      ]);
       assert.match(await read(`events&key=${masked("key")}`, 400), /give the key itself/);
       assert.match(await read(`flow&id=${masked("correlationId")}`, 400), /was erased or removed/);
     });

@@ -25,6 +25,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import type { Backend } from "./backends.ts";
 import { clientOf, Placed } from "./fixture.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A migrated database, and the URL of a role that may only read it. SQLite has no roles. */
 async function openDatabase(backend: Backend, cleanup: AsyncDisposableStack): Promise<[url: string, reader: string]> {
@@ -118,8 +119,8 @@ export function runningDeliveryTests(backend: Backend): void {
         // A worker that crashes inside its transaction leaves a trace in the row.
         const second = await place();
         const request = { worker: "crashed", receivers: [{ key: "report", leaseMs: 1000 }], limit: 1 };
-        const [claimed] = await worker.storage.claim(request);
-        await (await worker.storage.acknowledge(claimed!.fence, { timeoutMs: 60_000 }))!.abandon();
+        const [claimed] = await backendOf(worker.storage).claim(request);
+        await (await backendOf(worker.storage).acknowledge(claimed!.fence, { timeoutMs: 60_000 }))!.abandon();
         await assertViews(reader, second, [0, 1]);
       });
     }
@@ -136,8 +137,8 @@ export function runningDeliveryTests(backend: Backend): void {
         worker.transaction(async (tx) => {
           await tx.savepoint((inner) => ctx.acknowledge(inner));
           // Postgres's snapshot lists no savepoint that is older than the last commit.
-          await reader.storage.heartbeats!.write("other", "{}", 60_000, undefined);
-          const { claimed, lapsed } = await reader.storage.health(clock.now());
+          await backendOf(reader.storage).heartbeats!.write("other", "{}", 60_000, undefined);
+          const { claimed, lapsed } = await backendOf(reader.storage).health(clock.now());
           seen.push(claimed, lapsed);
         }));
       const { storage } = await openStorage(url);
@@ -155,7 +156,7 @@ export function runningDeliveryTests(backend: Backend): void {
       await storage.migrate();
       await using outbox = createOutbox({ storage, receivers: [receiver(Placed, "report", () => {})] });
       await outbox.transaction((tx) => fire(tx, Placed({ id: "1" })));
-      await storage.claim({ worker: "slow", receivers: [{ key: "report", leaseMs: 1 }], limit: 1 });
+      await backendOf(storage).claim({ worker: "slow", receivers: [{ key: "report", leaseMs: 1 }], limit: 1 });
       await waitFor(async () => (await outboxHealth(outbox)).lapsed === 1, { what: "the lease to expire" });
       const { stdout } = await outbox.transaction(() => relay(["status"], { env: { DATABASE_URL: file.url } }));
       assert.deepEqual([JSON.parse(stdout).claimed, JSON.parse(stdout).lapsed], [1, 0]);

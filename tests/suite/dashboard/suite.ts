@@ -8,7 +8,6 @@ import { pageTests } from "./pages.ts";
 import { previewTests } from "./preview.ts";
 import { privacyTests } from "./privacy.ts";
 import { runningDeliveryTests } from "./running.ts";
-import { wrappedStorageTests } from "./wrapper.ts";
 
 /** Registers the tests of the dashboard's pages and forms on one database. */
 export function dashboardSuite(backend: Backend): void {
@@ -21,5 +20,4 @@ export function dashboardSuite(backend: Backend): void {
   privacyTests(backend);
   runningDeliveryTests(backend);
   singleDeliveryTests(backend);
-  wrappedStorageTests(backend);
 }

@@ -16,6 +16,7 @@ import { startRelay } from "../../support/relay.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Outlasts a lease. */
 const LOCK_MS = 85_000;
@@ -77,12 +78,16 @@ export async function surviveLock(
       ...[first, consuming].map((outbox) => readiness(outbox, /waiting for the database.*locked/)),
     ]);
   });
-  await waitFor(async () => source.left + (await first.storage.health()).owed === 0, {
+  await waitFor(async () => source.left + (await backendOf(first.storage).health()).owed === 0, {
     what: name,
     everyMs: 500,
     extraMs: LOCK_MS,
   });
   for (const outbox of [first, second, consuming]) await readiness(outbox, /"ready"/);
   assert.deepEqual(calls.toSorted(), ["billing", ...receivers.map(({ key }) => key)].toSorted(), name);
-  assert.deepEqual((await first.storage.findDeliveries({})).map(({ attempts }) => attempts), [1, 1, 1, 1, 1], name);
+  assert.deepEqual(
+    (await backendOf(first.storage).findDeliveries({})).map(({ attempts }) => attempts),
+    [1, 1, 1, 1, 1],
+    name,
+  );
 }

@@ -22,6 +22,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
 import { recordLogs } from "../outbox/logs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A migrated database of one test's own, with the table `effects (name)`. */
 export interface FailoverSite {
@@ -97,10 +98,10 @@ export function silentFailoverSuite(setups: Setups): void {
         .transaction((tx) => fireAll(tx, [Changed({ step: 1 }), Changed({ step: 2 })]));
       stack.use(await startRelay(createOutbox({ storage: site.storage, ...options }), { grace: { seconds: 1 } }));
 
-      await until("the deliveries", async () => (await site.direct.health()).owed === 0);
+      await until("the deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
       assert.deepEqual(steps, [1, 1, 2]);
       assert.deepEqual(await effectsOf(site), ["ordered 1", "ordered 2", "plain 1"]);
-      const deliveries = await site.direct.findDeliveries({});
+      const deliveries = await backendOf(site.direct).findDeliveries({});
       assert.deepEqual(deliveries.map(({ status, attempts }) => [status, attempts]), Array(4).fill(["succeeded", 1]));
     })));
 
@@ -138,8 +139,8 @@ export function silentFailoverSuite(setups: Setups): void {
       const outbox = createOutbox({ storage: site.storage, receivers: [slow], settings: SETTINGS });
       await outbox.transaction((tx) => fire(tx, Audited(null)));
       stack.use(await startRelay(outbox, { grace: { seconds: 1 } }));
-      await until("the outcome", async () => (await site.direct.health()).owed === 0);
-      const [delivery] = await site.direct.findDeliveries({});
+      await until("the outcome", async () => (await backendOf(site.direct).health()).owed === 0);
+      const [delivery] = await backendOf(site.direct).findDeliveries({});
       assert.deepEqual([delivery!.status, delivery!.attempts, calls], [status, 1, 1]);
     };
     return onEachSetup({

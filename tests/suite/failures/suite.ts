@@ -22,6 +22,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
 import { type Logs, recordLogs } from "../outbox/logs.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** A migrated database of one test's own, with the table `effects (name)`. */
 export interface Site extends AsyncDisposable {
@@ -147,7 +148,7 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
   await workers.fire();
   outside.source.publish(message());
   await workers.until("the handlers to start", () => calls.length === 3);
-  const [unrecorded] = await site.direct.findDeliveries({ receiverKey: `${name}.mail` });
+  const [unrecorded] = await backendOf(site.direct).findDeliveries({ receiverKey: `${name}.mail` });
 
   await begin(site);
   workers.stack.defer(async () => void await end(site));
@@ -182,7 +183,7 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
 
   await end(site);
   const rows = (table: string) => site.query(`select status, attempts, lapses from ${site.table(table)}`);
-  await workers.until("the deliveries", async () => (await site.direct.health()).owed === 0);
+  await workers.until("the deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
   await workers.until("the messages", async () => {
     return (await rows("inbox")).filter(({ status }) => status === "processed").length === 2;
   });
@@ -191,13 +192,15 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
     "a write",
     () => relay.outbox.transaction((tx) => fire(tx, Paid(null))).then(() => true, () => false),
   );
-  await workers.until("the next deliveries", async () => (await site.direct.health()).owed === 0);
+  await workers.until("the next deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
   await workers.close();
 
   assert.deepEqual(calls.toSorted(), ["inside", "ledger", "ledger", "ledger", "mail", "mail", "mail", "outside"], name);
   const effects = (await site.query("select name from effects order by name")).map((row) => row.name);
   assert.deepEqual(effects, ["inside", "ledger", "ledger", "ledger"], name);
-  const attempts = [...await site.direct.findDeliveries({}), ...await rows("inbox")].map((row) => Number(row.attempts));
+  const attempts = [...await backendOf(site.direct).findDeliveries({}), ...await rows("inbox")].map((row) =>
+    Number(row.attempts)
+  );
   assert.deepEqual(attempts, Array(8).fill(1), name);
 }
 

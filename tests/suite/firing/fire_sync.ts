@@ -6,7 +6,6 @@ import {
   attributed,
   createOutbox,
   type CreateOutboxOptions,
-  drainOutbox,
   DuplicateEvent,
   event,
   type EventInstance,
@@ -19,12 +18,14 @@ import {
   receiver,
   suppressed,
 } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { fireSync, sqliteStorage } from "@owed/outbox/sqlite";
 import { z } from "zod";
 import { temporaryFile } from "../../support/databases.ts";
 import { backgroundWork, startRelay } from "../../support/relay.ts";
 import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
 import type { BuiltinDriver } from "../storage/open_builtin_sqlite.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const schema = z.object({ id: z.number() });
 const Placed = event("orders.placed", { schema, key: ({ id }) => `order-${id % 7}` });
@@ -188,7 +189,7 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       ], { events: [Shipped] });
       const id = app.place(Placed({ id: 1 }));
       assert.deepEqual(await drainOutbox(app.outbox), { succeeded: 2 });
-      const events = await app.outbox.storage.findEvents({});
+      const events = await backendOf(app.outbox.storage).findEvents({});
       assert.deepEqual(events.map(({ causationId }) => causationId), [null, id, id]);
     });
 
@@ -196,7 +197,9 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       const Loose = event("orders.loose", { schema });
       await using app = await given([], { events: [Loose] });
       app.place(Loose({ id: 1, hash: "secret" } as never));
-      assert.deepEqual((await app.outbox.storage.findEvents({})).map(({ payload }) => payload), ['{"id":1}']);
+      assert.deepEqual((await backendOf(app.outbox.storage).findEvents({})).map(({ payload }) => payload), [
+        '{"id":1}',
+      ]);
     });
 
     describe("refuses, before it writes,", () => {
@@ -363,9 +366,9 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       let calls = 0;
       await using app = await given([receiver(Shipped, "count", () => void calls++, { mode: "on-commit" })]);
       const { storage } = app.outbox;
-      const findEvents = storage.findEvents.bind(storage);
+      const findEvents = backendOf(storage).findEvents.bind(storage);
       const sizes: unknown[] = [];
-      storage.findEvents = (filter) => (sizes.push(filter.ids?.length), findEvents(filter));
+      backendOf(storage).findEvents = (filter) => (sizes.push(filter.ids?.length), findEvents(filter));
       transaction(app.db, () => {
         for (let id = 0; id < 2001; id++) fireSync(app.outbox, app.db, Shipped({ id }));
       });

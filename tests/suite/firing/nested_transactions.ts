@@ -14,7 +14,7 @@ import {
 } from "../../../mod.ts";
 import { LOCK_CHECK_MS } from "../../../src/firing/lock_deadlock.ts";
 import { STANDSTILL_MS } from "../../../src/firing/pool_deadlock.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { passDeadlines } from "../../support/manual_time.ts";
 import { runOn } from "../../support/postgres_setups.ts";
 import { takeTime, turn, waitFor, withinHangLimit } from "../../support/wait_for.ts";
@@ -39,7 +39,7 @@ class Barrier {
   }
 }
 
-export function poolSizeOf(storage: Storage): number {
+export function poolSizeOf(storage: Backend): number {
   return storage.capabilities.maxTransactions! + 1;
 }
 
@@ -59,7 +59,7 @@ export async function assertSomeRejected(requests: Promise<PromiseSettledResult<
 
 /** Fills the pool with transactions of `outer` that each call `nest`, and queues three more. */
 export async function assertBreaksDeadlock(outer: Outbox, nest: (tx: Tx) => Promise<unknown>): Promise<number> {
-  const size = poolSizeOf(outer.storage);
+  const size = poolSizeOf(backendOf(outer.storage));
   const full = new Barrier(size);
   const request = () => outer.transaction((tx) => full.arrive().then(() => nest(tx)));
   const requests = Promise.allSettled(range(size + 3).map(request));
@@ -81,7 +81,7 @@ export async function passingLockChecks<R>(work: Promise<R>, limit = Infinity): 
 
 /** A migrated database. */
 export interface NestingSetup {
-  readonly storage: Storage;
+  readonly storage: Backend;
   /** A table with one row, whose integer `sold` is 0. */
   readonly stock: string;
   sold(): Promise<unknown>;
@@ -107,7 +107,7 @@ export function nestedTransactionCases(open: (cleanup: AsyncDisposableStack) => 
     await later;
     assert.deepEqual(logs.problems("firing"), []);
     await assert.rejects(outbox.transaction(() => place().then(place).then(() => assert.fail("undone"))), /undone/);
-    assert.equal((await outbox.storage.findEvents({})).length, 3);
+    assert.equal((await backendOf(outbox.storage).findEvents({})).length, 3);
     assert.equal(logs.problems("firing").length, 1);
     assert.match(logs.problems("firing")[0]!, /inside another.*Pass the open transaction on/);
   });
@@ -147,7 +147,7 @@ export function nestedTransactionCases(open: (cleanup: AsyncDisposableStack) => 
     const request = outbox.transaction((tx) => place(tx).then(() => outbox.transaction(place)));
     await passingLockChecks(request);
     await assert.rejects(request, LOCK_DEADLOCK);
-    assert.deepEqual(await outbox.storage.findEvents({}), []);
+    assert.deepEqual(await backendOf(outbox.storage).findEvents({}), []);
   });
 
   test("waits for another's lock, although the outer one blocks a stranger", async (outbox, _size, setup) => {

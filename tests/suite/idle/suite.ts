@@ -25,6 +25,7 @@ import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { stepsWithWork } from "../outbox/operations/prune_steps.ts";
 import { Given, type MeteredDatabase } from "./given.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 interface User {
   readonly id: number;
@@ -71,7 +72,7 @@ function reminding(
 }
 
 async function storedEvents({ storage }: Outbox): Promise<number> {
-  return (await storage.findEvents({})).length;
+  return (await backendOf(storage).findEvents({})).length;
 }
 
 async function relayReads(given: Given, outbox: Outbox): Promise<number> {
@@ -111,7 +112,8 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await fireFor(outbox, [...users(0, 1, 0), ...users(0, 1, 0), ...users(100, 3, LATER)]);
       assert.deepEqual(await deliverPending(outbox), { dead: 1 });
       // A waiting delivery starts the search for deleted events, which reads one page a minute.
-      outbox.storage.operations.erasure!.cancelStranded = () => Promise.resolve({ deliveries: 0, next: null });
+      backendOf(outbox.storage).operations.erasure!.cancelStranded = () =>
+        Promise.resolve({ deliveries: 0, next: null });
       const few = await relayReads(given, outbox);
       await fireFor(outbox, users(1000, 300, LATER));
       assertNoGrowth(few, await relayReads(given, outbox));
@@ -193,7 +195,9 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await using _relay = await startRelay(outbox);
       await given.pass(3);
       finished.resolve();
-      await waitFor(async () => await outbox.storage.nextDue(["export"]) === null, { what: "the delivery to end" });
+      await waitFor(async () => await backendOf(outbox.storage).nextDue(["export"]) === null, {
+        what: "the delivery to end",
+      });
       await given.pass(1);
       assert.equal(await storedEvents(outbox), 3 * PRUNE_PAGE);
     });
@@ -203,7 +207,7 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await using _relay = await startRelay(outbox);
       await given.pass(3);
       let searches = 0;
-      outbox.storage.operations.erasure!.cancelStranded = () => {
+      backendOf(outbox.storage).operations.erasure!.cancelStranded = () => {
         searches++;
         return Promise.resolve({ deliveries: 0, next: null });
       };
@@ -227,23 +231,23 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await using _relay = await startRelay(outbox);
       await given.pass(2);
       await fireFor(reminding(given), users(1, 1, LATER));
-      const { giveOrder } = outbox.storage;
-      outbox.storage.giveOrder = () => Promise.resolve(0);
+      const { assignOrderKeys } = backendOf(outbox.storage);
+      backendOf(outbox.storage).assignOrderKeys = () => Promise.resolve(0);
       await given.pass(1);
-      outbox.storage.giveOrder = giveOrder;
+      backendOf(outbox.storage).assignOrderKeys = assignOrderKeys;
       await given.pass(1);
-      assert.equal(await outbox.storage.giveOrder(["remind"]), 0);
+      assert.equal(await backendOf(outbox.storage).assignOrderKeys(["remind"]), 0);
     });
 
     for (const kind of ["an ordered receiver", "an ordered receiver with targets"]) {
       test(`orders such a row before its next claim, however late it committed, for ${kind}`, async (given) => {
         const outbox = reminding(given, KINDS[kind]);
-        const { giveOrder } = outbox.storage;
-        outbox.storage.giveOrder = () => Promise.resolve(0);
+        const { assignOrderKeys } = backendOf(outbox.storage);
+        backendOf(outbox.storage).assignOrderKeys = () => Promise.resolve(0);
         await fireFor(reminding(given, KINDS[kind]!.targets ? { targets } : {}), users(1, 1, LATER));
         await using relay = await startRelay(outbox);
         await given.pass(4);
-        outbox.storage.giveOrder = giveOrder;
+        backendOf(outbox.storage).assignOrderKeys = assignOrderKeys;
         await given.pass(1);
         await fireFor(outbox, [...users(1, 1, 0), ...users(2, 1, 0)]);
         // Long enough for a poll, but not for the next round of maintenance.

@@ -9,7 +9,7 @@ import {
 } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import type { DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
@@ -41,7 +41,7 @@ export class Given {
     this.#open = open;
   }
 
-  get storage(): Storage {
+  get storage(): Backend {
     return this.database.storage;
   }
 
@@ -89,7 +89,7 @@ export class Given {
   }
 
   /** The storage, with some methods overridden. */
-  changed(verbs: Partial<Storage>, storage: Storage = this.storage): Storage {
+  changed(verbs: Partial<Backend>, storage: Backend = this.storage): Backend {
     return new Proxy(storage, {
       get(target, verb) {
         const own = (verbs as Record<PropertyKey, unknown>)[verb];

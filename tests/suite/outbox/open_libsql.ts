@@ -4,6 +4,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import { startHrana } from "../../support/hrana_server.ts";
 import { tursoClient } from "../../support/turso_client.ts";
 import { ofConsumers, type OpenDatabase } from "../storage/harness.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const tables = [
   "events",
@@ -43,7 +44,7 @@ export async function openTursoServerless(): Promise<OpenDatabase> {
 }
 
 function open(client: Client, aside: Client, second?: Client, remove = () => Promise.resolve()): OpenDatabase {
-  const storage = libsqlStorage(client, client.protocol === "file" ? {} : { address: "stand-in" });
+  const storage = backendOf(libsqlStorage(client, client.protocol === "file" ? {} : { address: "stand-in" }));
   const other = second && libsqlStorage(second);
   // Serializes writes with the outbox's background work, and reads too if there is only one connection.
   const turn = <R>(work: () => Promise<R>) => storage.yielding(work);

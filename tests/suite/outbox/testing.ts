@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
-import { assertFired, drainOutbox, event, fire, joinTransaction, receiver } from "../../../mod.ts";
+import { event, fire, joinTransaction, receiver } from "../../../mod.ts";
+import { assertFired } from "../../../src/testing/assert_fired.ts";
+import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
 import { type Cases, later, upTo } from "./given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "./samples.ts";
 import { TRANSACTION_ENDED } from "../../support/database_errors.ts";

@@ -5,6 +5,7 @@ import type { RunningRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { type Given, upTo } from "./given.ts";
 import { onOrder, order, StockReserved } from "./samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Enough for a few on each connection of a small pool that uses them in turn. */
 const WARM_UPS = 9;
@@ -50,9 +51,9 @@ export class WarmRelay implements AsyncDisposable {
     }, { maxAttempts: 1, ...policy });
     const acknowledge: Storage["acknowledge"] = async (...args) => {
       if (this.#runs === 1) await beforeOpening?.();
-      return await storage.acknowledge(...args);
+      return await backendOf(storage).acknowledge(...args);
     };
-    const delayed = beforeOpening ? given.changed({ acknowledge }, storage) : storage;
+    const delayed = beforeOpening ? given.changed({ acknowledge }, backendOf(storage)) : storage;
     this.outbox = given.outbox([ledger], { storage: delayed, events: [StockReserved] });
     // Firing first works behind a pooler too, where nothing would wake the relay.
     this.#relay = given.fire(this.outbox, ...upTo(WARM_UPS + deliveries).map((n) => order(n)))

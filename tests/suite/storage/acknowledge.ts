@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { WorkFailed } from "../../../src/errors.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import {
@@ -240,7 +240,7 @@ export const acknowledgeCases: Cases = {
   "an aborted transaction keeps no work": async (given) => {
     const opened = await given.acknowledge(await given.held());
     await given.note(opened.tx.client, "work");
-    await opened.tx.doom();
+    await opened.tx.markRollbackOnly();
     await assert.rejects(opened.finish(succeeded), WorkFailed);
     await opened.abandon();
     assert.deepEqual(await given.notes(), []);

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { WorkFailed } from "../../../src/errors.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { Acknowledgement, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { Acknowledgement } from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";
 import { missingTable } from "../../support/database_errors.ts";

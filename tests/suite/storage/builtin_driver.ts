@@ -3,21 +3,15 @@ import { writeFileSync } from "node:fs";
 import type { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
-import {
-  createOutbox,
-  DatabaseUnreachable,
-  drainOutbox,
-  event,
-  fire,
-  joinTransaction,
-  withTransactionType,
-} from "@owed/outbox";
+import { createOutbox, DatabaseUnreachable, event, fire, joinTransaction, withTransactionType } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { sqliteStorage } from "@owed/outbox/sqlite";
 import { nativeTimers } from "../../../src/util/shared_timer.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { turn } from "../../support/wait_for.ts";
 import type { BuiltinDriver } from "./open_builtin_sqlite.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ note: string }>("orders.placed");
 const Vetoed = event<null>("orders.vetoed");
@@ -158,7 +152,7 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
 
   it("joins the application's open transaction ahead of a writer that waits for its lock", async () => {
     await using app = await open(driver);
-    await app.outbox.storage.health();
+    await backendOf(app.outbox.storage).health();
     app.db.exec("begin immediate");
     const waiting = app.outbox.transaction((tx) => fire(tx, Placed({ note: "waiting" })));
     await turn();
@@ -171,9 +165,9 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
   it("joins only an open transaction on the same file", async () => {
     await using app = await open(driver);
     await using other = await open(driver);
-    assert.throws(() => app.outbox.storage.join(app.db), /begin immediate/);
+    assert.throws(() => backendOf(app.outbox.storage).join(app.db), /begin immediate/);
     other.db.exec("begin");
-    assert.throws(() => app.outbox.storage.join(other.db), /not on the outbox's file/);
+    assert.throws(() => backendOf(app.outbox.storage).join(other.db), /not on the outbox's file/);
   });
 
   it("closes unfinished iterators", async () => {
@@ -252,14 +246,14 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
       storage: sqliteStorage(() => driver.connect(`${file.path}.copy`)),
       receivers,
     });
-    assert.deepEqual(await outbox.storage.pendingMigrations(), []);
+    assert.deepEqual(await backendOf(outbox.storage).pendingMigrations(), []);
     assert.deepEqual(await drainOutbox(outbox), { succeeded: 1 });
   });
 
   it("explains a missing directory, a foreign file and missing migrations", async () => {
     await using file = temporaryFile();
     const health = (path: string) => {
-      const storage = sqliteStorage(() => driver.connect(path));
+      const storage = backendOf(sqliteStorage(() => driver.connect(path)));
       return storage.health().finally(() => storage.close());
     };
     await assert.rejects(health(`${file.path}/missing/app.db`), DatabaseUnreachable);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import type { CancelFilter } from "../../../src/storage/contract/operations.ts";
-import type { StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, released, retryIn, succeeded } from "./samples.ts";
 import { TRANSACTION_ENDED } from "../../support/database_errors.ts";
@@ -96,7 +96,7 @@ export const cancelCases: Cases = {
   "a check of claims, a takeover and a later claim report the request": async (given) => {
     await given.fireMany(2);
     const [first, second] = (await given.claim({ leaseMs: 1_000 })).map(({ fence }) => fence);
-    const { operations } = completeStorage(given.storage);
+    const { operations } = backendOf(given.storage);
     await cancel(given, [first!.id]);
     assert.deepEqual(await operations.claimStates([first!, second!, { ...second!, claimedBy: "another" }]), [
       { kind: "cancelled", reason: "no longer wanted" },

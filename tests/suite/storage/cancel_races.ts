@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, range, released, succeeded } from "./samples.ts";
 
-function cancel(by: Storage, given: Given, ids: readonly string[], now = given.now): Promise<string[]> {
+function cancel(by: Backend, given: Given, ids: readonly string[], now = given.now): Promise<string[]> {
   return by.operations.cancel(ids, "no longer wanted", now);
 }
 
@@ -81,8 +80,7 @@ export const cancelRaceCases: Cases = {
     if (given.storage.capabilities.singleWriter) return;
     await given.fireMany(2);
     const fences = (await given.claim()).map(({ fence }) => fence);
-    const kinds = async () =>
-      (await completeStorage(given.second).operations.claimStates(fences)).map(({ kind }) => kind);
+    const kinds = async () => (await backendOf(given.second).operations.claimStates(fences)).map(({ kind }) => kind);
     await given.storage.transaction(async (tx) => {
       await given.storage.operations.cancel([fences[0]!.id], "no longer", given.now, tx);
       assert.deepEqual(await kinds(), ["locked", "held"]);

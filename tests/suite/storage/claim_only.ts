@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { Instant } from "../../../src/util/instant.ts";
-import type { ClaimOnlyRequest, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { ClaimOnlyRequest } from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { aDelivery, anEvent, dead, released, retryIn, succeeded } from "./samples.ts";
 

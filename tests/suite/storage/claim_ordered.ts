@@ -182,8 +182,8 @@ export const claimOrderedCases: Cases = {
     await given.fire({ key: null, orderKey: null, receivers: ["other"] });
     assert.equal((await heads(given, { now: given.later(1) })).length, 1, "the one that has a key");
     await given.storage.releaseUnknown("worker-a", []);
-    assert.equal(await given.storage.giveOrder(["stock.reserve"]), 3);
-    assert.equal(await given.storage.giveOrder(["stock.reserve"]), 0);
+    assert.equal(await given.storage.assignOrderKeys(["stock.reserve"]), 3);
+    assert.equal(await given.storage.assignOrderKeys(["stock.reserve"]), 0);
     const ids = (await given.rows()).map((row) => row.id);
     assert.deepEqual(idsOf(await heads(given)), [ids[0], ids[2], ids[3]]);
   },
@@ -192,7 +192,7 @@ export const claimOrderedCases: Cases = {
     await given.fire({ key: "a", orderKey: null });
     const held = await given.claimOne();
     await given.fire({ key: "a", orderKey: "a" });
-    assert.equal(await given.storage.giveOrder(["stock.reserve"]), 1);
+    assert.equal(await given.storage.assignOrderKeys(["stock.reserve"]), 1);
     assert.deepEqual(idsOf(await heads(given)), []);
     await given.settled(held, succeeded);
     assert.equal((await heads(given)).length, 1);

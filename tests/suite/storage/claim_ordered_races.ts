@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Cases, Given } from "./given.ts";
 import { claimHeads, fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, anEvent, dead, range, released, retryIn, succeeded } from "./samples.ts";
@@ -29,7 +29,7 @@ class Journal {
 }
 
 /** A second storage where possible; an in-memory database has only one. */
-function otherOf(given: Given): Storage {
+function otherOf(given: Given): Backend {
   return given.database.second ?? given.storage;
 }
 
@@ -40,7 +40,7 @@ async function fireRound(given: Given, keys: number, rows: number): Promise<void
 }
 
 /** Claims and settles until done, deriving each outcome from the row's numbers. */
-async function work(given: Given, journal: Journal, by: Storage, worker: string, total: number): Promise<void> {
+async function work(given: Given, journal: Journal, by: Backend, worker: string, total: number): Promise<void> {
   let after: string | undefined;
   let turn = 0;
   const isDone = () => [...journal.done.values()].reduce((sum, ids) => sum + ids.length, 0) >= total;
@@ -139,7 +139,7 @@ export const claimOrderedRaceCases: Cases = {
     const running = new Map<string, string>();
     const faults: string[] = [];
     let isOver = false;
-    const claimer = async (by: Storage, worker: string) => {
+    const claimer = async (by: Backend, worker: string) => {
       while (!isOver) {
         const { rows } = await claimHeads(given, { by, worker });
         for (const { event, fence } of rows) {

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Given, idsOf } from "./given.ts";
 import { aDelivery, anEvent, inOrder, range, released, retryIn, succeeded } from "./samples.ts";
 
 /** Claims until nothing is left, and gives every id that was claimed, as often as it was. */
-async function claimAll(given: Given, by: Storage, worker: string, limit = 37): Promise<string[]> {
+async function claimAll(given: Given, by: Backend, worker: string, limit = 37): Promise<string[]> {
   const ids: string[] = [];
   while (true) {
     const claimed = await given.claim({ by, worker, limit });

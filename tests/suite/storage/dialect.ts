@@ -1,10 +1,10 @@
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import type { OpenDatabase } from "./harness.ts";
 
 /** The SQL that a case must write when it bypasses the storage. */
 export type Dialect = "postgres" | "sqlite" | "mysql";
 
-export function dialectOf({ name }: Storage): Dialect {
+export function dialectOf({ name }: Backend): Dialect {
   if (name === "MySQL") return "mysql";
   return name === "Postgres" || name === "PGlite" ? "postgres" : "sqlite";
 }

@@ -5,10 +5,10 @@ import type { Answer, Fence, FencedSettlement, Settlement } from "../../../src/s
 import type {
   Acknowledgement,
   AcknowledgementLimits,
+  Backend,
   ClaimRequest,
-  Storage,
-  StorageTransaction,
-} from "../../../src/storage/contract/storage.ts";
+} from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { aDelivery, after, anEvent } from "./samples.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
@@ -26,7 +26,7 @@ export interface Fired extends Partial<Omit<NewEvent, "id">>, Partial<Omit<NewDe
 export interface Claim extends Partial<Omit<ClaimRequest, "receivers">> {
   readonly receivers?: readonly string[];
   readonly leaseMs?: number;
-  readonly by?: Storage;
+  readonly by?: Backend;
   readonly within?: StorageTransaction;
 }
 
@@ -49,11 +49,11 @@ export class Given {
     this.#open = open;
   }
 
-  get storage(): Storage {
+  get storage(): Backend {
     return this.database.storage;
   }
 
-  get second(): Storage {
+  get second(): Backend {
     const { second } = this.database;
     assert.ok(second, "This harness has no second connection: list the case under skip");
     return second;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import type { HandOverRequest } from "../../../src/storage/contract/hand_over.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
@@ -14,7 +14,7 @@ interface Options extends Partial<Pick<HandOverRequest, "maxBytes" | "now">> {
 
 function handOver(given: Given, held: readonly ClaimedDelivery[], options: Options = {}) {
   const { blocksOnDead = false, settlement = succeeded, maxBytes = Infinity, now = given.now } = options;
-  return completeStorage(given.storage).handOver({
+  return backendOf(given.storage).handOver({
     worker: "worker-a",
     successes: held.map(({ fence }) => ({ fence, settlement })),
     receivers: [{ key: "stock.reserve", leaseMs: 5_000, blocksOnDead, keys: held.map(({ event }) => event.key!) }],
@@ -97,7 +97,7 @@ export const handOverCases: Cases = {
     // They were claimed before the receiver became ordered.
     const [first, second, third] = await given.claim();
     await given.settled(second!, released);
-    assert.equal(await given.storage.giveOrder(["stock.reserve"]), 3);
+    assert.equal(await given.storage.assignOrderKeys(["stock.reserve"]), 3);
     assert.deepEqual(await handOver(given, [first!]), { recorded: [true], rows: [] });
     assert.deepEqual(idsOf((await handOver(given, [third!])).rows), [second!.fence.id]);
   },

@@ -1,13 +1,13 @@
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 /** A row as the driver gives it. */
 export type Row = Readonly<Record<string, unknown>>;
 
 /** A new, unmigrated database, with direct SQL access for assertions. */
 export interface OpenDatabase extends AsyncDisposable {
-  readonly storage: Storage;
+  readonly storage: Backend;
   /** A second storage with separate connections, simulating another process. Absent if the database allows only one. */
-  readonly second?: Storage;
+  readonly second?: Backend;
   /** The client passed to `storage`; not a transaction. */
   readonly client: unknown;
   /** The name of a table, qualified and quoted. */

@@ -203,8 +203,8 @@ export const inboxCases: Cases = {
   "parking or dead-lettering reports an already processed message": async (given) => {
     const { inbox } = given.storage;
     const asDead = { attempts: 0, maxAttempts: 5, reason: "unparseable", error: "no JSON" } as const;
-    assert.equal(await inbox.bury(aMessage("1", { version: null }), asDead, given.now), true);
-    assert.equal(await inbox.bury(aMessage("1"), asDead, given.now), false);
+    assert.equal(await inbox.deadLetter(aMessage("1", { version: null }), asDead, given.now), true);
+    assert.equal(await inbox.deadLetter(aMessage("1"), asDead, given.now), false);
     assert.equal(await inbox.park(aMessage("1"), NOW, given.now), false);
     assert.equal((await inbox.dead({ limit: 10 })).length, 1);
     assert.equal(
@@ -256,7 +256,7 @@ export const inboxCases: Cases = {
   "pages through dead messages": async (given) => {
     const { inbox } = given.storage;
     const asDead = { attempts: 0, maxAttempts: 5, reason: "permanent", error: "x" } as const;
-    for (const n of range(5)) await inbox.bury(aMessage(`m${n}`), asDead, given.later(n * 1000));
+    for (const n of range(5)) await inbox.deadLetter(aMessage(`m${n}`), asDead, given.later(n * 1000));
     const first = await inbox.dead({ limit: 3 });
     const rest = await inbox.dead({ limit: 3, after: first.at(-1)!.id });
     assert.deepEqual(idsOf([...first, ...rest]), ["m0", "m1", "m2", "m3", "m4"]);

@@ -10,8 +10,8 @@ const named = ({ receiverKey, eventName, deliveries }: OwedCount) => `${receiver
 
 export const inspectCases: Cases = {
   "a migrated database lacks nothing": async (given) => {
-    const { missing, invalidIndexes, owing, announced } = await given.storage.operations.inspect();
-    assert.deepEqual([missing, invalidIndexes, owing, announced], [[], [], [], []]);
+    const { missing, invalidIndexes, owed, announced } = await given.storage.operations.inspect();
+    assert.deepEqual([missing, invalidIndexes, owed, announced], [[], [], [], []]);
   },
 
   "reports missing objects, including a table's columns": async (given) => {
@@ -20,7 +20,7 @@ export const inspectCases: Cases = {
     await storage.migrate();
     const index = await dropIndex(database, "deliveries_ended", "queue");
     await database.query(`drop table ${database.table("ranks")}`);
-    const { missing, owing } = await storage.operations.inspect();
+    const { missing, owed } = await storage.operations.inspect();
     const bare = missing.map((part) => part.replace("owed_", ""));
     assert.deepEqual(
       bare.filter((part) => !part.startsWith("column") && !/^index ranks(_pkey|\.primary)$/.test(part)).sort(),
@@ -30,7 +30,7 @@ export const inspectCases: Cases = {
       ],
     );
     assert.ok(bare.includes("column ranks.message_id"), bare.join());
-    assert.deepEqual(owing, []);
+    assert.deepEqual(owed, []);
   },
 
   "reports missing objects even without the tables it reads": async (given) => {
@@ -59,25 +59,25 @@ export const inspectCases: Cases = {
     await given.claimOne({ receivers: ["claimed"] });
     const statuses = (await given.rows()).map(({ status }) => status).sort();
     assert.deepEqual(statuses, [...OWED, ...SETTLED].toSorted());
-    const { owing } = await given.storage.operations.inspect(given.now);
-    assert.deepEqual(owing.map(named), OWED.map((status) => `${status} ${status} 1`).sort());
+    const { owed } = await given.storage.operations.inspect(given.now);
+    assert.deepEqual(owed.map(named), OWED.map((status) => `${status} ${status} 1`).sort());
   },
 
   "counts owed rows by receiver and event": async (given) => {
     for (const name of ["b", "a", "a"]) await given.fire({ name, receivers: ["two", "one"] });
-    const { owing } = await given.storage.operations.inspect();
-    assert.deepEqual(owing.map(named), ["one a 2", "one b 1", "two a 2", "two b 1"]);
+    const { owed } = await given.storage.operations.inspect();
+    assert.deepEqual(owed.map(named), ["one a 2", "one b 1", "two a 2", "two b 1"]);
   },
 
   "ignores events without deliveries": async (given) => {
     await given.fire({ receivers: [], suppressedReason: "a rehearsal" });
-    assert.deepEqual((await given.storage.operations.inspect()).owing, []);
+    assert.deepEqual((await given.storage.operations.inspect()).owed, []);
   },
 
   "an event that was deleted by hand has no name": async (given) => {
     await given.fire();
     await given.database.query(`delete from ${given.database.table("events")}`);
-    assert.deepEqual((await given.storage.operations.inspect()).owing.map(named), ["stock.reserve null 1"]);
+    assert.deepEqual((await given.storage.operations.inspect()).owed.map(named), ["stock.reserve null 1"]);
   },
 
   "lists announcements by key and app": async (given) => {
@@ -99,6 +99,6 @@ export const inspectCases: Cases = {
 
   "verifies that database notifications arrive": async (given) => {
     const hasNotifications = dialectOf(given.storage) === "postgres";
-    assert.equal(await given.storage.operations.hears(HANG_LIMIT_MS), hasNotifications ? true : null);
+    assert.equal(await given.storage.operations.receivesNotifications(HANG_LIMIT_MS), hasNotifications ? true : null);
   },
 };

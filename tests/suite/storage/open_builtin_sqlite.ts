@@ -6,6 +6,7 @@ import { openBetterSqlite3 } from "../../support/better_sqlite3.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { followVirtualTime } from "../../support/virtual_time.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** `bun:sqlite` is typed as `DatabaseSync`, because Bun's declarations conflict with Deno's. */
 export interface BuiltinDriver {
@@ -58,10 +59,10 @@ export async function openBuiltinSqlite(
     statement.run(); // In `better-sqlite3`, `all` throws if the statement returns no rows.
     return [];
   };
-  const write = <R>(work: () => Promise<R>) => queuesWrites ? storage.yielding(work) : work();
+  const write = <R>(work: () => Promise<R>) => queuesWrites ? backendOf(storage).yielding(work) : work();
   return {
-    storage,
-    second,
+    storage: backendOf(storage),
+    second: backendOf(second),
     client,
     table,
     execute,

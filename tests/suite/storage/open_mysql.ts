@@ -1,7 +1,7 @@
 import { type Connection as CallbackConnection, createPool as createCallbackPool } from "mysql2";
 import { type Connection, createPool } from "mysql2/promise";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { freshMysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { ofConsumers, type OpenDatabase, type Row } from "./harness.ts";
 
@@ -26,7 +26,7 @@ export type MysqlSetup = "a promise pool" | "a callback pool" | "a factory";
 
 /** A storage, and the user's pool. */
 interface Process extends Pick<OpenDatabase, "client" | "begin">, AsyncDisposable {
-  readonly storage: Storage;
+  readonly storage: Backend;
 }
 
 function connect(uri: string, setup: MysqlSetup, connectionLimit = 8): Process {
@@ -34,7 +34,9 @@ function connect(uri: string, setup: MysqlSetup, connectionLimit = 8): Process {
   const pool = callbackPool.promise();
   const hasCallbacks = setup === "a callback pool";
   const client = hasCallbacks ? callbackPool : pool;
-  const storage = mysqlStorage(setup === "a factory" ? (options) => createPool({ uri, ...options }) : client);
+  const storage = backendOf(
+    mysqlStorage(setup === "a factory" ? (options) => createPool({ uri, ...options }) : client),
+  );
   return {
     storage,
     client,

@@ -1,6 +1,7 @@
 import { PGlite, type Transaction } from "@electric-sql/pglite";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { OpenDatabase, Row } from "./harness.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** An empty data directory. Initialising one takes seconds, which must not count against the first test's timeout. */
 const template: Blob = await createTemplate();
@@ -14,7 +15,7 @@ async function createTemplate(): Promise<Blob> {
 /** An empty PGlite database in memory. */
 export async function openPglite(): Promise<OpenDatabase> {
   const db = await PGlite.create({ loadDataDir: template });
-  const storage = postgresStorage(db);
+  const storage = backendOf(postgresStorage(db));
   const execute = async (on: unknown, sql: string) => (await (on as Transaction).exec(sql)).at(-1)!.rows as Row[];
   return {
     storage,

@@ -1,7 +1,7 @@
 import { Pool, type PoolClient, type PoolConfig } from "pg";
 import type { TransactionSql } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { type BunSql, newBunSql } from "../../support/bun_sql.ts";
 import { freshSchema } from "../../support/databases.ts";
 import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgresjs.ts";
@@ -25,7 +25,7 @@ const tables = [
 /** A driver configuration: a storage and a user's client. */
 export interface Driver {
   readonly client: unknown;
-  storage(schema: string): Storage;
+  storage(schema: string): Backend;
   execute(client: unknown, sql: string): Promise<Row[]>;
   begin: OpenDatabase["begin"];
   mayBeDamaged?(): boolean;
@@ -53,10 +53,10 @@ export function postgresJs(
   return {
     client: sql,
     storage: (schema) =>
-      postgresStorage(isShared ? sql : (options) => postgres(url, { ...quiet, ...options }), {
+      backendOf(postgresStorage(isShared ? sql : (options) => postgres(url, { ...quiet, ...options }), {
         schema,
         ...(prepare ? {} : { prepare }),
-      }),
+      })),
     execute: async (tx, text) => await (tx as TransactionSql).unsafe(text),
     begin: async <R>(work: (client: unknown) => Promise<R>) => (await sql.begin(work)) as R,
     // Version 3 cannot reopen a connection that closed with a write still buffered; see docs/contributing/drivers.md.
@@ -68,14 +68,17 @@ export function postgresJs(
 /** postgres.js 4 as the guides teach it: the storage gets a URL and the user's driver. */
 export function urlWithDriver(url: string, { max = 4, prepare = true } = {}): Driver {
   const options = { driver: postgresJsVersions["postgres.js 4"], ...(prepare ? {} : { prepare }) };
-  return { ...postgresJs(url, { max, prepare }), storage: (schema) => postgresStorage(url, { ...options, schema }) };
+  return {
+    ...postgresJs(url, { max, prepare }),
+    storage: (schema) => backendOf(postgresStorage(url, { ...options, schema })),
+  };
 }
 
 /** A URL without a driver, which the storage opens with its own postgres.js 3. The user has that version too. */
 export function bareUrl(url: string, { max = 4 } = {}): Driver {
   return {
     ...postgresJs(url, { max, version: "postgres.js 3" }),
-    storage: (schema) => postgresStorage(url, { schema }),
+    storage: (schema) => backendOf(postgresStorage(url, { schema })),
   };
 }
 
@@ -86,7 +89,7 @@ export function bunSql(url: string, { isShared = false, max = 8, prepare = true 
   const factory = ({ max }: { max: number }) => newBunSql(url, { max: Math.min(max, 8) });
   return {
     client: sql,
-    storage: (schema) => postgresStorage(isShared ? sql : factory, { schema, prepare }),
+    storage: (schema) => backendOf(postgresStorage(isShared ? sql : factory, { schema, prepare })),
     execute: async (tx, text) => [...await (tx as BunSql).unsafe(text)],
     begin: (work) => sql.begin(work),
     end: () => sql.close({ timeout: 1 }),
@@ -98,7 +101,7 @@ export function pg(url: string, config: PoolConfig = {}): Driver {
   const pool = new Pool({ connectionString: url, max: 8, ...config });
   return {
     client: pool,
-    storage: (schema) => postgresStorage(pool, { schema }),
+    storage: (schema) => backendOf(postgresStorage(pool, { schema })),
     execute: async (client, text) => (await (client as PoolClient).query(text)).rows,
     begin: async (work) => {
       const client = await pool.connect();

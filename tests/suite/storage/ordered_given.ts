@@ -1,13 +1,14 @@
 import type { ClaimedInOrder, ClaimOrderedRequest, Heads } from "../../../src/storage/contract/ordered.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
-import type { Storage, StorageTransaction } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
+import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { Given } from "./given.ts";
 
 /** What `claimHeads` takes, all of it optional. */
 export interface HeadsClaim
   extends Partial<Omit<ClaimOrderedRequest, "receivers">>, Partial<Omit<ClaimedInOrder, "key">> {
   readonly receivers?: readonly string[];
-  readonly by?: Storage;
+  readonly by?: Backend;
   readonly within?: StorageTransaction;
 }
 

@@ -10,6 +10,7 @@ import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { aDelivery, anEvent } from "./samples.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const BEGIN = "begin isolation level read committed";
 const LIMITS = { timeoutMs: 60_000, success: { kind: "succeeded" } } as const;
@@ -53,7 +54,7 @@ export function describeFailedBegin(route: (stack: AsyncDisposableStack, url: st
       it(`nothing is acknowledged when BEGIN ${fault}: ${driver}`, async () => {
         await using stack = new AsyncDisposableStack();
         const { sql, schema, url } = stack.use(await freshSchema(postgresUrls().at(-1)!.url));
-        const direct = postgresStorage(sql, { schema });
+        const direct = backendOf(postgresStorage(sql, { schema }));
         await direct.migrate();
         const event = anEvent();
         await direct.transaction((tx) => direct.append(tx, [event], [aDelivery(event, { receiverKey: "mail" })]));
@@ -63,7 +64,7 @@ export function describeFailedBegin(route: (stack: AsyncDisposableStack, url: st
         const statement = fault === "fails" ? "select 1 / 0" : `select pg_sleep(600.${randomInt(1e9)})`;
         const client = open(await replacingBegin(stack, await route(stack, url), statement));
         stack.defer(() => client.end());
-        const storage = postgresStorage<unknown>(client, { schema, prepare: false });
+        const storage = backendOf(postgresStorage<unknown>(client, { schema, prepare: false }));
         const outcome = storage.acknowledgeAll([claimed!.fence], LIMITS)
           .then((opened) => opened?.abandon(), (error) => error);
         if (fault === "is cancelled") {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type PostgresClient, postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { aDelivery, anEvent, dead, forgotten, range, released, succeeded } from "./samples.ts";
@@ -27,7 +27,9 @@ export function describeGrowth(
           // One connection per pool, so that every statement meets its cached plan.
           const factory = (options = {}) => connect(labelled.href, { ...options, max: 1 });
           const client = factory();
-          const storage = postgresStorage(source === "factory" ? factory : client, { schema, prepare: true });
+          const storage = backendOf(
+            postgresStorage(source === "factory" ? factory : client, { schema, prepare: true }),
+          );
           try {
             const migrator = postgresStorage(factory, { schema });
             await migrator.migrate().finally(() => migrator.close());
@@ -83,7 +85,7 @@ async function addBurst({ schema, sql }: FreshSchema): Promise<void> {
       select 'c', n, now(), now() + interval '1 day', 1, 'parked' ${rows}`);
 }
 
-async function runHotStatements(storage: Storage): Promise<void> {
+async function runHotStatements(storage: Backend): Promise<void> {
   const lease = { worker: "w", leaseMs: 600_000 };
   const limits = { timeoutMs: 60_000 };
   const receivers = [{ key: "stock.reserve", ...lease }];
@@ -138,7 +140,7 @@ async function runHotStatements(storage: Storage): Promise<void> {
   await storage.transaction(async (tx) => {
     await inbox.open(tx, parked!.fence, limits.timeoutMs);
     await inbox.settle(parked!.fence, { kind: "processed" }, undefined, tx);
-    await inbox.outrank(tx, message);
+    await inbox.markStale(tx, message);
   });
   await inbox.nextDue("c");
 }

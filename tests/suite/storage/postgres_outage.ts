@@ -17,7 +17,7 @@ import { Connections } from "../../../src/storage/postgres/connection/connection
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent, succeeded } from "./samples.ts";
 import { type Logs, recordLogs } from "../outbox/logs.ts";
 import { newBunSql } from "../../support/bun_sql.ts";
@@ -60,7 +60,7 @@ const known = [receiver(Placed, "plain", () => {}), receiver(Placed, "inside", (
 class Given implements AsyncDisposable {
   readonly place: FreshSchema;
   readonly proxy: TcpProxy;
-  readonly storage: Storage;
+  readonly storage: Backend;
   readonly logs: Logs;
   readonly connections: Connections<unknown>;
   /** Stops the test's relay. Disposal aborts it too, or a failed test's relay would log into the later tests. */
@@ -141,7 +141,7 @@ async function check(given: Given, fired: readonly number[]): Promise<void> {
 }
 
 /** One call for each path to the database. */
-const ways: Record<string, (storage: Storage) => Promise<unknown>> = {
+const ways: Record<string, (storage: Backend) => Promise<unknown>> = {
   claim: (storage) => storage.claim({ worker: "w", receivers: [{ key: "plain", leaseMs: 1000 }], limit: 1 }),
   settle: (storage) => storage.settle([{ fence, settlement: succeeded }]),
   renew: (storage) => storage.renew([{ fence, leaseMs: 1000 }]),
@@ -149,7 +149,7 @@ const ways: Record<string, (storage: Storage) => Promise<unknown>> = {
   endStalled: (storage) => storage.endStalled({ r: 60_000 }),
   endStalledMessages: (storage) => storage.inbox.endStalled(60_000),
   nextDue: (storage) => storage.nextDue(["plain"]),
-  strangers: (storage) => storage.strangers(["plain"], 1000),
+  unlistedReceivers: (storage) => storage.unlistedReceivers(["plain"], 1000),
   announce: (storage) => storage.announce({ app: "a", release: "1", receivers: ["plain"] }),
   acknowledge: (storage) => storage.acknowledge(fence, { timeoutMs: 1000 }),
   reopen: (storage) => storage.reopen([{ eventId: anEvent().id, deliveries: [aDelivery(anEvent())] }]),

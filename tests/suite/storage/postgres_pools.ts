@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { createOutbox, event, fireAll, type Receiver, receiver, runRelay } from "@owed/outbox";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { recordLogs } from "../outbox/logs.ts";
@@ -43,7 +43,7 @@ async function limitedRole(stack: AsyncDisposableStack, limit: number) {
 }
 
 /** Fires 40 events and starts a relay that may run them all at once. */
-async function startRelay(stack: AsyncDisposableStack, storage: Storage, receivers: Receiver[]) {
+async function startRelay(stack: AsyncDisposableStack, storage: Backend, receivers: Receiver[]) {
   const outbox = stack.use(createOutbox({ storage, receivers }));
   await outbox.transaction((tx) => fireAll(tx, range(40).map((n) => Sent(n))));
   const stop = new AbortController();
@@ -92,10 +92,10 @@ export function describePools(driver: string, connect: Connect): void {
       stack: AsyncDisposableStack,
       { url, schema }: { url: string; schema: string },
       max: number,
-    ): Storage =>
-      source === "factory"
-        ? postgresStorage(factory(url), { schema, maxConnections: max })
-        : postgresStorage(stack.adopt(connect(url, { max: max - 1 }), (client) => client.end()) as never, { schema });
+    ): Backend =>
+      source === "factory" ? backendOf(postgresStorage(factory(url), { schema, maxConnections: max })) : backendOf(
+        postgresStorage(stack.adopt(connect(url, { max: max - 1 }), (client) => client.end()) as never, { schema }),
+      );
 
     it(`five connections serve 40 hung handlers and a healthy receiver: ${driver} ${source}`, async () => {
       await using stack = new AsyncDisposableStack();
@@ -147,7 +147,7 @@ export function describePools(driver: string, connect: Connect): void {
       const logs = await recordLogs();
       const role = await limitedRole(stack, 100);
       const url = await startProxy(stack, role.url, behaviour);
-      await startRelay(stack, postgresStorage(factory(url), { schema: role.schema, maxConnections: 8 }), [
+      await startRelay(stack, backendOf(postgresStorage(factory(url), { schema: role.schema, maxConnections: 8 })), [
         receiver(Sent, "mail", async (n, ctx) => void (n % 2 && await ctx.transaction())),
       ]);
       await role.succeeded(40);

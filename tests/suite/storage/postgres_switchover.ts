@@ -26,6 +26,7 @@ import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Driver } from "./open_postgres.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 type Connect = (url: string) => Driver;
 
@@ -145,8 +146,8 @@ export function switchoverTests(setups: Readonly<Record<string, Connect>>, witho
 
       await assert.rejects(outbox.transaction(write), isDriversReadOnlyError);
       await deliverPending(outbox, { limit: 1 });
-      assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ attempts }) => attempts), [1]);
-      assert.equal(await outbox.storage.failover!.isReadOnly(), false);
+      assert.deepEqual((await backendOf(outbox.storage).findDeliveries({})).map(({ attempts }) => attempts), [1]);
+      assert.equal(await backendOf(outbox.storage).failover!.isReadOnly(), false);
     });
   }
 }
@@ -221,7 +222,7 @@ async function startApp(stack: AsyncDisposableStack, name: string, connect: Conn
     await running;
   });
   let notifications = 0;
-  await consuming.storage.listen(() => notifications++, signal);
+  await backendOf(consuming.storage).listen(() => notifications++, signal);
   const pay = (n: number) => firing.transaction((tx) => fire(tx, Paid({ n })));
 
   return {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { createOutbox, deliverPending, event, fire, receiver } from "@owed/outbox";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { range } from "./samples.ts";
 
 const Placed = event<number>("order.placed");
 
 /** Fires and delivers 40 events, with more transactions at once than a small proxy admits. */
-export async function assertServesWithinLimit(storage: Storage): Promise<void> {
+export async function assertServesWithinLimit(storage: Backend): Promise<void> {
   let calls = 0;
   const bill = receiver(Placed, "bill", async (_, ctx) => {
     calls++;

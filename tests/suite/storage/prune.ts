@@ -1,29 +1,29 @@
 import assert from "node:assert/strict";
-import type { PruneArm, PruneBatch, PruneRequest } from "../../../src/storage/contract/operations.ts";
+import type { PruneBatch, PruneRequest, PruneRule } from "../../../src/storage/contract/operations.ts";
 import type { NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Fired, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
 import { aDelivery, anEvent, dead, inOrder, orphaned, range, retryIn, succeeded } from "./samples.ts";
 
 export const DAY = 86_400_000;
-const arms: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+const arms: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
 
-/** Event fields that match each prune arm after 100 days. */
-export const ofArm: Readonly<Record<PruneArm, Fired>> = {
+/** Event fields that match each prune rule after 100 days. */
+export const ofArm: Readonly<Record<PruneRule, Fired>> = {
   succeeded: { deleteWhen: "succeeded" },
   settled: { deleteWhen: "settled" },
   own: { retentionSeconds: 60 },
   ordinary: {},
 };
 
-export function request(arm: PruneArm, fields: Partial<PruneRequest> = {}): PruneRequest {
-  return { arm, retentionMs: 90 * DAY, maxRows: 5_000, maxEvents: 500, stopping: [], ...fields };
+export function request(rule: PruneRule, fields: Partial<PruneRequest> = {}): PruneRequest {
+  return { rule, retentionMs: 90 * DAY, maxRows: 5_000, maxEvents: 500, blockingReceivers: [], ...fields };
 }
 
 /** Fires an event that three ordered receivers are owed, all of whose deliveries die. */
-export async function firedInVain(storage: Storage): Promise<string> {
+export async function firedInVain(storage: Backend): Promise<string> {
   const event = anEvent();
   const keys = ["a", "b", "c"];
   const newDeliveries = keys.map((receiverKey) => aDelivery(event, { receiverKey, orderKey: "k" }));
@@ -34,17 +34,17 @@ export async function firedInVain(storage: Storage): Promise<string> {
   return event.id;
 }
 
-/** Every batch of an arm, 100 days later. */
+/** Every batch of an rule, 100 days later. */
 export async function batches(
   given: Given,
-  arm: PruneArm,
+  rule: PruneRule,
   fields: Partial<PruneRequest> = {},
-  { now = given.later(100 * DAY), by = given.storage }: { now?: bigint; by?: Storage } = {},
+  { now = given.later(100 * DAY), by = given.storage }: { now?: bigint; by?: Backend } = {},
 ): Promise<PruneBatch[]> {
   const done: PruneBatch[] = [];
   let after: string | null = "";
   while (after !== null) {
-    const batch: PruneBatch = await by.operations.prune(request(arm, { ...fields, after }), now);
+    const batch: PruneBatch = await by.operations.prune(request(rule, { ...fields, after }), now);
     done.push(batch);
     after = batch.next;
     assert.ok(done.length < 1_000, "It does not end");
@@ -52,19 +52,22 @@ export async function batches(
   return done;
 }
 
-/** How many events an arm deletes, 100 days later. */
-export async function pruned(given: Given, arm: PruneArm, now?: bigint): Promise<number> {
-  return (await batches(given, arm, {}, now === undefined ? {} : { now })).reduce((sum, { events }) => sum + events, 0);
+/** How many events an rule deletes, 100 days later. */
+export async function pruned(given: Given, rule: PruneRule, now?: bigint): Promise<number> {
+  return (await batches(given, rule, {}, now === undefined ? {} : { now })).reduce(
+    (sum, { events }) => sum + events,
+    0,
+  );
 }
 
-/** Fires events of an arm, and ends their deliveries. */
+/** Fires events of an rule, and ends their deliveries. */
 export async function ended(
   given: Given,
-  arm: PruneArm,
+  rule: PruneRule,
   settlement: Settlement,
   fields: Fired = {},
 ): Promise<NewEvent> {
-  const event = await given.fire({ ...ofArm[arm], ...fields });
+  const event = await given.fire({ ...ofArm[rule], ...fields });
   const { receivers = ["stock.reserve"] } = fields;
   await given.storage.settle(all(await given.claim({ receivers }), settlement), given.now);
   return event;
@@ -84,21 +87,21 @@ export const pruneCases: Cases = {
   },
 
   "keeps an event with owed deliveries under every retention": async (given) => {
-    for (const arm of arms) {
-      await given.fire(ofArm[arm]);
-      await given.fire({ ...ofArm[arm], dueAt: given.later(1_000 * DAY) });
+    for (const rule of arms) {
+      await given.fire(ofArm[rule]);
+      await given.fire({ ...ofArm[rule], dueAt: given.later(1_000 * DAY) });
     }
     const [first] = await given.claim({ limit: 1, leaseMs: 200 * DAY });
     await given.settled((await given.claim({ limit: 1 }))[0]!, retryIn(1));
     assert.ok(first);
-    for (const arm of arms) assert.equal(await pruned(given, arm), 0, arm);
+    for (const rule of arms) assert.equal(await pruned(given, rule), 0, rule);
     assert.equal(await given.count("events"), 8);
     assert.equal((await given.rows()).length, 8);
   },
 
   "treats an event without deliveries as settled": async (given) => {
-    for (const arm of arms) await given.fire({ ...ofArm[arm], receivers: [], suppressedReason: "import" });
-    for (const arm of arms) assert.equal(await pruned(given, arm), 1, arm);
+    for (const rule of arms) await given.fire({ ...ofArm[rule], receivers: [], suppressedReason: "import" });
+    for (const rule of arms) assert.equal(await pruned(given, rule), 1, rule);
     assert.equal(await given.count("events"), 0);
   },
 
@@ -158,15 +161,15 @@ export const pruneCases: Cases = {
 
   "each retention rule selects only its own events": async (given) => {
     const fired = Object.fromEntries(
-      await Promise.all(arms.map(async (arm) => [arm, (await given.fire({ ...ofArm[arm], receivers: [] })).id])),
-    ) as Record<PruneArm, string>;
-    for (const arm of arms) {
+      await Promise.all(arms.map(async (rule) => [rule, (await given.fire({ ...ofArm[rule], receivers: [] })).id])),
+    ) as Record<PruneRule, string>;
+    for (const rule of arms) {
       const before = await ids(given);
       // Within the ordinary window, which takes everything in the end.
-      const retentionMs = arm === "ordinary" ? 90 * DAY : 200 * DAY;
-      await batches(given, arm, { retentionMs });
+      const retentionMs = rule === "ordinary" ? 90 * DAY : 200 * DAY;
+      await batches(given, rule, { retentionMs });
       const after = await ids(given);
-      assert.deepEqual(before.filter((id) => !after.includes(id)), [fired[arm]], arm);
+      assert.deepEqual(before.filter((id) => !after.includes(id)), [fired[rule]], rule);
     }
   },
 
@@ -191,11 +194,11 @@ export const pruneCases: Cases = {
       const event = await ended(given, "ordinary", settlement, { receivers });
       const other = await ended(given, "ordinary", settlement, { receivers: ["a", "b"] });
       const seen: number[][] = [];
-      for (const arm of ["ordinary", "own"] as const) {
+      for (const rule of ["ordinary", "own"] as const) {
         let after: string | null = "";
         while (after !== null) {
           const { next, events, deliveries }: PruneBatch = await given.storage.operations.prune(
-            request(arm, { maxRows: 4, after }),
+            request(rule, { maxRows: 4, after }),
             given.later(100 * DAY),
           );
           after = next;
@@ -214,11 +217,11 @@ export const pruneCases: Cases = {
   ) => {
     const receivers = range(5).map((n) => `r${n}`);
     const { operations } = given.storage;
-    for (const arm of arms) {
+    for (const rule of arms) {
       const kept = await ended(given, "own", dead(), { retentionSeconds: 400 * 86_400 });
-      const event = await ended(given, arm, arm === "succeeded" ? succeeded : dead(), { receivers });
-      const cut = await operations.prune(request(arm, { maxRows: 2 }), given.later(100 * DAY));
-      assert.deepEqual([cut.events, cut.deliveries], [0, 2], arm);
+      const event = await ended(given, rule, rule === "succeeded" ? succeeded : dead(), { receivers });
+      const cut = await operations.prune(request(rule, { maxRows: 2 }), given.later(100 * DAY));
+      assert.deepEqual([cut.events, cut.deliveries], [0, 2], rule);
       const left = (await given.storage.findDeliveries({ eventId: event.id })).map(({ id }) => id);
       assert.equal(left.length, 3);
       const again = [{
@@ -231,7 +234,7 @@ export const pruneCases: Cases = {
       assert.equal((await given.storage.findDeliveries({ eventId: event.id })).length, 3);
       assert.deepEqual(await operations.countPrunable(90 * DAY, null, given.now), { events: 1, deliveries: 3 });
       const done = await batches(given, "own", { maxRows: 2 }, { now: given.now });
-      assert.deepEqual(done.map(({ events, deliveries }) => [events, deliveries]).slice(0, 2), [[0, 2], [1, 1]], arm);
+      assert.deepEqual(done.map(({ events, deliveries }) => [events, deliveries]).slice(0, 2), [[0, 2], [1, 1]], rule);
       assert.deepEqual(await ids(given), [kept.id]);
       await given.database.clear();
     }
@@ -260,45 +263,45 @@ export const pruneCases: Cases = {
   },
 
   "works with a batch size of one": async (given) => {
-    for (const arm of arms) await ended(given, arm, succeeded, { receivers: ["a", "b"] });
-    for (const arm of arms) assert.equal((await batches(given, arm, { maxRows: 1 })).length >= 2, true, arm);
+    for (const rule of arms) await ended(given, rule, succeeded, { receivers: ["a", "b"] });
+    for (const rule of arms) assert.equal((await batches(given, rule, { maxRows: 1 })).length >= 2, true, rule);
     await batches(given, "own", { maxRows: 1 });
     assert.deepEqual([await ids(given), await given.rows()], [[], []]);
   },
 
   "skips any number of retained events": async (given) => {
-    for (const arm of arms) {
-      for (const _ of range(25)) await given.fire(ofArm[arm]);
-      await given.fire({ ...ofArm[arm], receivers: [] });
+    for (const rule of arms) {
+      for (const _ of range(25)) await given.fire(ofArm[rule]);
+      await given.fire({ ...ofArm[rule], receivers: [] });
     }
-    for (const arm of arms) {
-      const done = await batches(given, arm, { maxEvents: 10 });
-      assert.equal(done.reduce((sum, { events }) => sum + events, 0), 1, arm);
+    for (const rule of arms) {
+      const done = await batches(given, rule, { maxEvents: 10 });
+      assert.equal(done.reduce((sum, { events }) => sum + events, 0), 1, rule);
       assert.ok(done.length <= 12, `${done.length} batches`);
     }
     assert.equal(await given.count("events"), 100);
   },
 
   "deletes events with equal timestamps across batches": async (given) => {
-    for (const arm of ["own", "ordinary"] as const) {
-      const events = range(25).map(() => anEvent({ retentionSeconds: arm === "own" ? 60 : null }));
+    for (const rule of ["own", "ordinary"] as const) {
+      const events = range(25).map(() => anEvent({ retentionSeconds: rule === "own" ? 60 : null }));
       await given.storage.transaction((tx) => given.storage.append(tx, events, [], given.now));
-      const done = await batches(given, arm, { maxEvents: 4 });
+      const done = await batches(given, rule, { maxEvents: 4 });
       assert.equal(done.reduce((sum, { events }) => sum + events, 0), 25);
     }
   },
 
   "an empty batch signals the end": async (given) => {
-    for (const arm of arms) {
-      assert.deepEqual(await batches(given, arm), [{ events: 0, deliveries: 0, next: null }]);
+    for (const rule of arms) {
+      assert.deepEqual(await batches(given, rule), [{ events: 0, deliveries: 0, next: null }]);
     }
   },
 
   "uses the database clock by default": async (given) => {
-    for (const arm of arms) await ended(given, arm, succeeded);
-    for (const arm of arms) {
-      const { events } = await given.storage.operations.prune(request(arm));
-      assert.equal(events, arm === "succeeded" || arm === "settled" ? 1 : 0, arm);
+    for (const rule of arms) await ended(given, rule, succeeded);
+    for (const rule of arms) {
+      const { events } = await given.storage.operations.prune(request(rule));
+      assert.equal(events, rule === "succeeded" || rule === "settled" ? 1 : 0, rule);
     }
   },
 
@@ -311,12 +314,12 @@ export const pruneCases: Cases = {
   },
 
   "keeps a reopened event until it is settled again, under every retention": async (given) => {
-    for (const arm of arms) {
-      const event = await ended(given, arm, succeeded);
+    for (const rule of arms) {
+      const event = await ended(given, rule, succeeded);
       await given.storage.reopen([wanted(event, { receiverKey: "stock.reserve" })], given.now);
-      assert.equal(await pruned(given, arm), 0, arm);
+      assert.equal(await pruned(given, rule), 0, rule);
       await given.settled(await given.claimOne(), succeeded);
-      assert.equal(await pruned(given, arm), 1, arm);
+      assert.equal(await pruned(given, rule), 1, rule);
     }
   },
 
@@ -346,7 +349,7 @@ export const pruneCases: Cases = {
   },
 
   "counting includes each event once and changes nothing": async (given) => {
-    for (const arm of arms) await ended(given, arm, succeeded, { receivers: ["a", "b"] });
+    for (const rule of arms) await ended(given, rule, succeeded, { receivers: ["a", "b"] });
     await given.fire(ofArm.settled);
     await given.fire();
     const { operations } = given.storage;

@@ -1,32 +1,32 @@
 import assert from "node:assert/strict";
-import type { PruneArm } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/contract/operations.ts";
 import type { NewEvent } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { batches, DAY, ofArm, request } from "./prune.ts";
 import { wanted } from "./reopen.ts";
 import { dead, range, succeeded } from "./samples.ts";
 
 const keys = ["a", "b", "c"];
-const arms: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+const arms: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
 
-/** Fires events of an arm and ends their deliveries: of each the third is dead, where the arm allows it. */
-async function endedMany(given: Given, arm: PruneArm, count: number): Promise<NewEvent[]> {
+/** Fires events of an rule and ends their deliveries: of each the third is dead, where the rule allows it. */
+async function endedMany(given: Given, rule: PruneRule, count: number): Promise<NewEvent[]> {
   const events: NewEvent[] = [];
-  for (const _ of range(count)) events.push(await given.fire({ ...ofArm[arm], receivers: keys }));
+  for (const _ of range(count)) events.push(await given.fire({ ...ofArm[rule], receivers: keys }));
   const claimed = await given.claim({ receivers: keys, limit: 10_000 });
   const settlements = claimed.map(({ fence, receiverKey }) => ({
     fence,
-    settlement: receiverKey === "c" && arm !== "succeeded" ? dead() : succeeded,
+    settlement: receiverKey === "c" && rule !== "succeeded" ? dead() : succeeded,
   }));
   await given.storage.settle(settlements, given.now);
   return events;
 }
 
-/** Counts deleted events, including those that the arm left partly deleted. */
-async function prunedBy(given: Given, by: Storage, arm: PruneArm, maxRows: number): Promise<number> {
+/** Counts deleted events, including those that the rule left partly deleted. */
+async function prunedBy(given: Given, by: Backend, rule: PruneRule, maxRows: number): Promise<number> {
   let sum = 0;
-  for (const each of arm === "own" ? [arm] : [arm, "own" as const]) {
+  for (const each of rule === "own" ? [rule] : [rule, "own" as const]) {
     for (const { events } of await batches(given, each, { maxRows }, { by })) sum += events;
   }
   return sum;
@@ -66,12 +66,12 @@ export const pruneRaceCases: Cases = {
   "a concurrent replay never separates an event from its deliveries": async (
     given,
   ) => {
-    for (const arm of arms) {
+    for (const rule of arms) {
       for (const maxRows of [2, 4, 5_000]) {
-        const events = await endedMany(given, arm, 12);
+        const events = await endedMany(given, rule, 12);
         const replays = events.map((event) => wanted(event, ...keys.map((receiverKey) => ({ receiverKey }))));
         const [, ...replayed] = await Promise.all([
-          prunedBy(given, given.storage, arm, maxRows),
+          prunedBy(given, given.storage, rule, maxRows),
           given.second.reopen(replays.slice(0, 6), given.now),
           ...replays.slice(6).map((one) => given.second.reopen([one], given.now)),
         ]);
@@ -81,8 +81,8 @@ export const pruneRaceCases: Cases = {
         // Every delivery that a replay reported must exist.
         assert.equal(owed.length, replayed.reduce((sum, { reopened, added }) => sum + reopened + added, 0));
         await given.storage.settle(all(await given.claim({ receivers: keys, limit: 10_000 }), succeeded), given.now);
-        await prunedBy(given, given.storage, arm, maxRows);
-        assert.equal(await given.count("events"), 0, arm);
+        await prunedBy(given, given.storage, rule, maxRows);
+        assert.equal(await given.count("events"), 0, rule);
       }
     }
   },
@@ -116,7 +116,7 @@ export const pruneRaceCases: Cases = {
     };
     let gone = 0;
     const sweep = async () => {
-      for (const arm of ["succeeded", "settled"] as const) gone += await prunedBy(given, given.second, arm, 10);
+      for (const rule of ["succeeded", "settled"] as const) gone += await prunedBy(given, given.second, rule, 10);
     };
     const sweeping = async () => {
       while (firing) await sweep();

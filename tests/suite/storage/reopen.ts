@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import type { NewDelivery, NewEvent } from "../../../src/storage/contract/records.ts";
+import type { NewDelivery, NewEvent, Reopened, Reopening } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
-import type { Reopened, Reopening } from "../../../src/storage/contract/storage.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { aDelivery, anEvent, dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
 

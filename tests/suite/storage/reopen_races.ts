@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { NewEvent } from "../../../src/storage/contract/records.ts";
-import type { Reopened, Storage } from "../../../src/storage/contract/storage.ts";
+import type { NewEvent, Reopened } from "../../../src/storage/contract/records.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
@@ -8,7 +8,7 @@ import { dead, range, succeeded } from "./samples.ts";
 
 const keys = ["a", "b", "c"];
 
-function replay(by: Storage, given: Given, events: readonly NewEvent[]): Promise<Reopened> {
+function replay(by: Backend, given: Given, events: readonly NewEvent[]): Promise<Reopened> {
   const reopenings = events.map((event) => wanted(event, ...keys.map((receiverKey) => ({ receiverKey }))));
   return by.reopen(reopenings, given.now);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { NewEvent } from "../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
@@ -14,7 +14,7 @@ async function died(given: Given, count: number): Promise<{ events: NewEvent[]; 
   return { events, ids: claimed.map(({ fence }) => fence.id) };
 }
 
-function requeue(by: Storage, given: Given, ids: readonly string[]): Promise<number> {
+function requeue(by: Backend, given: Given, ids: readonly string[]): Promise<number> {
   return by.operations.requeue(ids, given.now);
 }
 

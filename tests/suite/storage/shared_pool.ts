@@ -19,7 +19,7 @@ import {
 } from "@owed/outbox";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { parkDue } from "../consuming/park_due.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { range } from "./samples.ts";
@@ -27,7 +27,7 @@ import { range } from "./samples.ts";
 export const TENANTS = 3;
 
 /** Makes a storage for each tenant, all on one pool of `max` connections. */
-type OpenTenants = (stack: AsyncDisposableStack, max: number) => Promise<Storage[]>;
+type OpenTenants = (stack: AsyncDisposableStack, max: number) => Promise<Backend[]>;
 
 const Requested = event<number>("report.requested");
 
@@ -36,7 +36,7 @@ function aMessage(n: number) {
   return { topic: Requested.name, id: null, key: null, headers: {}, body };
 }
 
-async function startRelay(stack: AsyncDisposableStack, storage: Storage, report: Receiver) {
+async function startRelay(stack: AsyncDisposableStack, storage: Backend, report: Receiver) {
   const outbox = stack.use(createOutbox({ storage, receivers: [report] }));
   const ready = Promise.withResolvers<void>();
   await Promise.race([ready.promise, runRelay(outbox, { concurrency: 20, onReady: ready.resolve })]);
@@ -44,7 +44,7 @@ async function startRelay(stack: AsyncDisposableStack, storage: Storage, report:
 }
 
 /** Runs a consumer that gets no messages, until the result is disposed. */
-async function startIdleConsumer(storage: Storage): Promise<AsyncDisposable> {
+async function startIdleConsumer(storage: Backend): Promise<AsyncDisposable> {
   const idle = consumer("idle", { storage, handlers: { [Requested.name]: handle(Requested, () => {}) } });
   const stop = new AbortController();
   const ready = Promise.withResolvers<void>();
@@ -70,7 +70,7 @@ export function postgresTenants(connect: (url: string, options: object) => { end
 
 /** Registers the tests of outboxes and consumers that use the same connections. */
 export function describeSharedPool(driver: string, open: OpenTenants): void {
-  async function migrated(stack: AsyncDisposableStack, max: number): Promise<Storage[]> {
+  async function migrated(stack: AsyncDisposableStack, max: number): Promise<Backend[]> {
     const storages = await open(stack, max);
     for (const storage of storages) await storage.migrate();
     return storages;

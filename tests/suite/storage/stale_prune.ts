@@ -1,9 +1,9 @@
 import type { PruneBatch, PruneCandidate, PruneRequest } from "../../../src/storage/contract/operations.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 /** Prunes among candidates that were read earlier, as if the rows had changed between the scan and the delete. */
 export async function pruneAmong(
-  { operations }: Storage,
+  { operations }: Backend,
   candidates: PruneCandidate[],
   request: PruneRequest,
   now?: bigint,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { completeStorage } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 import type { DeliveryRecord, NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";
 import { type Move, MOVES, OWED, SETTLED, type Status } from "../../../src/storage/contract/states.ts";
@@ -87,10 +87,10 @@ const act: Readonly<Record<string, Act>> = {
     await act.cancel!(given, subject);
     await settling(retryIn(1_000))(given, subject);
   },
-  dismiss: (given, { fence }) => completeStorage(given.storage).operations.dismiss([fence.id], "gone", given.now),
+  dismiss: (given, { fence }) => backendOf(given.storage).operations.dismiss([fence.id], "gone", given.now),
   requeue: (given, { fence }) => given.storage.operations.requeue([fence.id], given.now),
   "receiver listed again": (given, { fence }) =>
-    completeStorage(given.storage).operations.reopenOrphans([fence.id], given.now),
+    backendOf(given.storage).operations.reopenOrphans([fence.id], given.now),
   "replay": (given, { event }) => {
     const deliveries = [aDelivery(event, { receiverKey: key })];
     return given.storage.reopen([{ eventId: event.id, deliveries }], given.now);

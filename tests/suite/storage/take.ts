@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Instant } from "../../../src/util/instant.ts";
 import type { ClaimedDelivery } from "../../../src/storage/contract/records.ts";
 import type { Fence } from "../../../src/storage/contract/settlement.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";
@@ -11,7 +11,7 @@ interface Options {
   worker?: string;
   leaseMs?: number;
   now?: Instant;
-  by?: Storage;
+  by?: Backend;
 }
 
 function take(given: Given, { fence }: { fence: Fence }, options: Options = {}): Promise<ClaimedDelivery | null> {

@@ -183,7 +183,7 @@ export const transactionCases: Cases = {
   "an aborted transaction does not commit": async (given) => {
     const change = given.storage.transaction(async (tx) => {
       await given.note(tx.client, "work");
-      await tx.doom();
+      await tx.markRollbackOnly();
     });
     await assert.rejects(change, ROLLBACK_ONLY);
     assert.deepEqual(await given.notes(), []);
@@ -191,7 +191,7 @@ export const transactionCases: Cases = {
 
   "an aborted transaction rethrows the callback's error": async (given) => {
     const change = given.storage.transaction(async (tx) => {
-      await tx.doom();
+      await tx.markRollbackOnly();
       throw new Error("a veto");
     });
     await assert.rejects(change, /a veto/);
@@ -203,7 +203,7 @@ export const transactionCases: Cases = {
       await assert.rejects(
         tx.savepoint(async (inner) => {
           await given.note(inner.client, "inner");
-          await inner.doom();
+          await inner.markRollbackOnly();
         }),
         ROLLBACK_ONLY,
       );
@@ -215,7 +215,7 @@ export const transactionCases: Cases = {
     await given.storage.yielding(() =>
       given.database.begin(async (client) => {
         await given.note(client, "work");
-        await given.storage.join(client).doom();
+        await given.storage.join(client).markRollbackOnly();
       })
     ).catch(() => {}); // whether the driver tells is the driver's matter
     assert.deepEqual(await given.notes(), []);

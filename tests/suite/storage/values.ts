@@ -136,7 +136,7 @@ export const valueCases: Cases = {
       keys.toSorted(),
     );
     await given.storage.announce({ app: "__proto__", release: "1", receivers: keys, now: given.now });
-    assert.equal((await given.storage.strangers([], 1_000, given.later(1_500))).length, 4);
+    assert.equal((await given.storage.unlistedReceivers([], 1_000, given.later(1_500))).length, 4);
   },
 
   ...forEachText("an event", async (given, text) => {
@@ -181,9 +181,9 @@ export const valueCases: Cases = {
     if (text.length > 1_000) text = text.slice(0, 200); // names are bounded where they are declared
     await given.fire({ receivers: [text] });
     await given.storage.announce({ app: text, release: text, receivers: [text], now: given.later(1_000) });
-    assert.deepEqual(await given.storage.strangers([], 1_000, given.later(1_500)), []);
-    assert.deepEqual(await given.storage.strangers([], 0, given.later(2_000)), [text]);
-    assert.deepEqual(await given.storage.strangers([text], 0, given.later(2_000)), []);
+    assert.deepEqual(await given.storage.unlistedReceivers([], 1_000, given.later(1_500)), []);
+    assert.deepEqual(await given.storage.unlistedReceivers([], 0, given.later(2_000)), [text]);
+    assert.deepEqual(await given.storage.unlistedReceivers([text], 0, given.later(2_000)), []);
     assert.equal(await given.storage.nextDue([text], given.now), 0);
     const claimed = await given.claimOne({ receivers: [text], worker: text });
     assert.deepEqual([claimed.receiverKey, claimed.fence.claimedBy], [text, text]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { waitFor } from "../../support/wait_for.ts";
-import type { Storage } from "../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import type { Cases } from "./given.ts";
 import { range } from "./samples.ts";
 
@@ -8,7 +8,7 @@ interface TestListener extends Disposable {
   heard: number;
 }
 
-async function listen(storage: Storage): Promise<TestListener> {
+async function listen(storage: Backend): Promise<TestListener> {
   const stop = new AbortController();
   const ear: TestListener = { heard: 0, [Symbol.dispose]: () => stop.abort() };
   await storage.listen(() => ear.heard++, stop.signal);

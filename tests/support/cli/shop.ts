@@ -3,6 +3,7 @@ import { openStorage } from "../../../src/cli/open_storage.ts";
 import { freshDatabase, temporaryFile } from "../databases.ts";
 import bind, { Noted } from "./apps/function.ts";
 import { app, commandHost, type Ended, relay } from "./command.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** The sample application on a private database, with helpers to run the CLI. */
 export interface Shop extends AsyncDisposable {
@@ -35,7 +36,7 @@ export async function shop(place: AsyncDisposable & { readonly url: string }): P
       }),
     statuses: async () => {
       const counts: Record<string, number> = {};
-      for (const { status } of await storage.findDeliveries({})) counts[status] = (counts[status] ?? 0) + 1;
+      for (const { status } of await backendOf(storage).findDeliveries({})) counts[status] = (counts[status] ?? 0) + 1;
       return counts;
     },
     command: (name, ...args) => host.relay([name, app("function"), ...args]),

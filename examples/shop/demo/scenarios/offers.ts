@@ -1,4 +1,5 @@
-import { drainOutbox, type Outbox } from "@owed/outbox";
+import { type Outbox } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { extendOffer } from "../../offers.ts";
 import { check, step } from "../../../checks.ts";
 import { after, DAY, deliveries, type DemoContext, equal, HOUR } from "../context.ts";

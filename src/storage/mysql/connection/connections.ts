@@ -12,7 +12,8 @@ import {
 } from "../../connection/deadline.ts";
 import { fullPoolError } from "../../connection/full_pool.ts";
 import { nullable, text } from "../../sql/columns.ts";
-import type { Migration, StorageTransaction } from "../../contract/storage.ts";
+import type { Migration } from "../../contract/storage.ts";
+import type { StorageTransaction } from "../../contract/transaction.ts";
 import { inDatabase } from "../own_database.ts";
 import { selectValues } from "../select.ts";
 import { type MysqlSession, type SendStatement, sessionOver, type TextRow } from "../session.ts";

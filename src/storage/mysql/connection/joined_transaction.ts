@@ -21,7 +21,7 @@ export function transactionEnded(what: string): TypeError {
 export interface OwningScope {
   readonly isOpen: boolean;
   /** Marks the scope as rollback-only. */
-  doom(): Promise<void>;
+  markRollbackOnly(): Promise<void>;
 }
 
 /**
@@ -109,7 +109,7 @@ export class JoinedTransaction {
    */
   async markRollbackOnly(): Promise<void> {
     if (this.#watched === undefined) await this.ready.catch(() => {});
-    if (this.#owner) return await this.#owner.doom();
+    if (this.#owner) return await this.#owner.markRollbackOnly();
     if (this.#watched?.isEnding ?? true) return;
     await this.#replaceWithReadOnly();
   }

@@ -8,7 +8,7 @@ import type { Instant } from "../../../util/instant.ts";
 import { isDeliveryId, targetDigest } from "../../contract/keys.ts";
 import type { ClaimedDelivery, EventRecord } from "../../contract/records.ts";
 import type { Fence } from "../../contract/settlement.ts";
-import type { ClaimOnlyRequest, Position, TakeRequest } from "../../contract/storage.ts";
+import type { ClaimOnlyRequest, Position, TakeRequest } from "../../contract/backend.ts";
 import type { ClaimTargetsRequest, TargetQuota } from "../../contract/targets.ts";
 import { ClaimedEvent, ClaimedRow, deletedEvent } from "../../sql/claimed.ts";
 import { type ColumnsOf, eventColumns, instant, integer, nullable, text } from "../../sql/columns.ts";

@@ -1,6 +1,6 @@
 /** The query that finds the cleanup steps that may have work; see `sql/cleanup.ts`. */
 import type { CleanupSearch } from "../../contract/cleanup.ts";
-import type { PruneArm } from "../../contract/operations.ts";
+import type { PruneRule } from "../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { type Probe, type Probes, selectStepsWithWork } from "../../sql/cleanup.ts";
 import { text } from "../../sql/columns.ts";
@@ -30,7 +30,7 @@ function probesOf(tables: MysqlTables, search: CleanupSearch): Probes {
   const { events, deliveries, limits, pauses } = tables;
   const now = clock(search.now);
   const probe = (rows: SqlText, isWork: SqlText): Probe => ({ rows: rows.text, isWork: isWork.text });
-  const ofRule = (rule: PruneArm): Probe => {
+  const ofRule = (rule: PruneRule): Probe => {
     const { index, ruleApplies } = scanOf(tables, rule, "event", search);
     return { rows: escapedSql`${events} event force index (${index}) where ${ruleApplies}`.text };
   };

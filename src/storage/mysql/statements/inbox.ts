@@ -87,7 +87,7 @@ export async function insertMessage(
 
 type QueryGroup<Name extends keyof ConsumingQueries> = MysqlQueries<Pick<ConsumingQueries, Name>>;
 
-function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMessage" | "buryMessage"> {
+function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMessage" | "deadLetterMessage"> {
   const { inbox, deadMessages } = tables;
   return {
     /** Inserts a message with a lease. It is committed before the handler runs, so that a crash leaves a record. */
@@ -134,7 +134,7 @@ function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMe
       }),
 
     /** Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. */
-    buryMessage: (session, { attempts, maxAttempts, reason, error, failure, now, ...message }) =>
+    deadLetterMessage: (session, { attempts, maxAttempts, reason, error, failure, now, ...message }) =>
       session.atomically(async (tx) => {
         const at = now ?? await selectValue(tx, instant(DATABASE_CLOCK));
         const isNew = await insertMessage(tx, tables, message, {
@@ -163,7 +163,7 @@ function arrivalQueries(tables: MysqlTables): QueryGroup<"holdMessage" | "parkMe
   };
 }
 
-function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | "outrankMessage"> {
+function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | "markMessageStale"> {
   return {
     /**
      * Stores a key's rank, unless it has a higher one. Either way the key's row stays locked until the transaction
@@ -198,7 +198,7 @@ function rankQueries({ inbox, ranks }: MysqlTables): QueryGroup<"rankMessage" | 
     },
 
     /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
-    async outrankMessage(tx, { consumer, messageId, now }) {
+    async markMessageStale(tx, { consumer, messageId, now }) {
       await tx.execute(escapedSql`
         update ${inbox} force index (message)
         set status = 'stale', completed_at = ${clock(now)}, leased_until = null, body = null, headers = null

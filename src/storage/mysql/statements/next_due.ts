@@ -2,7 +2,7 @@
 import type { Instant } from "../../../util/instant.ts";
 import type { OrderedReceiver } from "../../contract/ordered.ts";
 import { type ColumnsOf, flag, integer, text } from "../../sql/columns.ts";
-import type { Position } from "../../contract/storage.ts";
+import type { Position } from "../../contract/backend.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { candidatesOf, distinctKeys, priorityKeyColumns, scanKeys } from "./claim_ordered.ts";
 import { isAtOrAfter, oldestOfEachQueue, type QueueCursor, withoutIdle } from "./claim.ts";

@@ -1,6 +1,6 @@
 /** Deletes events whose retention has ended, with their deliveries. `sql/prune.ts` explains batches. */
 import { ROUTER_KEY } from "../../contract/routing.ts";
-import type { Prunable, PruneArm } from "../../contract/operations.ts";
+import type { Prunable, PruneRule } from "../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../contract/erased.ts";
 import { instant, integer, nullable, text } from "../../sql/columns.ts";
 import { type Choice, PARTLY_PRUNED_SECONDS, REPAIR_SECONDS } from "../../sql/prune.ts";
@@ -16,7 +16,7 @@ import { deliveriesOfEvents, listedEvents } from "./fragments/lists.ts";
 import { deleteIds, deleteRows, idsOf } from "./fragments/rows.ts";
 import { rememberSuccesses } from "./successes.ts";
 
-const RULES: readonly PruneArm[] = ["succeeded", "settled", "own", "ordinary"];
+const RULES: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
 
 /** Builds the queries that find events to prune. They lock nothing. */
 export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
@@ -80,7 +80,7 @@ export function pruneQueries(tables: MysqlTables): MysqlQueries<PruneQueries> {
 export function deleteChosen(
   session: MysqlSession,
   tables: MysqlTables,
-  rule: PruneArm,
+  rule: PruneRule,
   settings: PruneSettings,
   { ids, part }: Choice,
 ): Promise<Prunable> {
@@ -136,7 +136,7 @@ interface RuleScan {
 /** The generated column `expires_at` is `recorded_at` plus the event's own retention, if it has one. */
 export function scanOf(
   tables: MysqlTables,
-  rule: PruneArm,
+  rule: PruneRule,
   alias: string,
   { now, retentionMs }: Pick<PruneSettings, "now" | "retentionMs">,
 ): RuleScan {
@@ -177,7 +177,7 @@ export function scanOf(
  * whose retention is negative. The default retention deletes dead and orphaned deliveries only of `expiringReceivers`.
  * A retention that is a time also deletes an unrouted event that is not among `awaitedEvents`.
  */
-function isPrunable(tables: MysqlTables, rule: PruneArm, alias: string, settings: PruneSettings): SqlText {
+function isPrunable(tables: MysqlTables, rule: PruneRule, alias: string, settings: PruneSettings): SqlText {
   const { now, retentionMs, blockingReceivers, expiringReceivers, awaitedEvents } = settings;
   const event = raw(alias);
   const blocksKey = escapedSql`delivery.order_phase = 'blocking'

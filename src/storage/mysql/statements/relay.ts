@@ -1,6 +1,6 @@
 import { text } from "../../sql/columns.ts";
 import type { HeartbeatQueries, PauseQueries } from "../../sql/backend_queries/relay.ts";
-import { DUPLICATE_KEY, errnoOf, NO_SUCH_TABLE } from "../drivers/errors.ts";
+import { DUPLICATE_KEY, errnoOf } from "../drivers/errors.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
@@ -9,15 +9,6 @@ import { clock, escapedSql, micros } from "../escaped_sql.ts";
 /** Builds the queries for pauses and heartbeats. */
 export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<PauseQueries & HeartbeatQueries> {
   return {
-    /**
-     * Returns a row if the table of pauses exists. It tries to read the table, because `information_schema` hides a
-     * table that this user may not read. A missing grant would then make the relay ignore every pause.
-     */
-    async hasPauses(session) {
-      const result = await session.tryQuery(escapedSql`select 1 from ${pauses} limit 0`, NO_SUCH_TABLE);
-      return result === null ? [] : [{}];
-    },
-
     /**
      * Writes a pause, unless another writer has changed its version. Waits for such a writer's row lock. If the update
      * matches nothing, the pause is either new or has another version, and in the second case the insert fails.

@@ -5,7 +5,7 @@ import { completesWithin } from "../../../util/timeout.ts";
 import type { Answer, Settlement } from "../../contract/settlement.ts";
 import { NoAnswer } from "../../connection/deadline.ts";
 import { databaseError, leavesNoConnection } from "../../connection/errors.ts";
-import type { Acknowledgement } from "../../contract/storage.ts";
+import type { Acknowledgement } from "../../contract/backend.ts";
 import { settlesWithin } from "../drivers/timers.ts";
 import { TransactionSession } from "../connection/transaction_session.ts";
 import { failureOf } from "../drivers/errors.ts";

@@ -9,7 +9,7 @@ import { completesWithin } from "../../../util/timeout.ts";
 import type { Fence } from "../../contract/settlement.ts";
 import { NoAnswer } from "../../connection/deadline.ts";
 import { isForgotten } from "../../sql/settle.ts";
-import type { Acknowledgement, AcknowledgementLimits } from "../../contract/storage.ts";
+import type { Acknowledgement, AcknowledgementLimits } from "../../contract/backend.ts";
 import type { Begun, Client, FirstStatement, Joined } from "../drivers/client.ts";
 import { type Held, hold } from "../drivers/hold.ts";
 import type { LockResult, ServerSession } from "../statements/acknowledge.ts";

@@ -1,7 +1,7 @@
 import { logger } from "../../../util/log.ts";
 import { cancelTimer, type SharedTimer, startTimer } from "../../../util/shared_timer.ts";
 import { withDeadline } from "../../connection/deadline.ts";
-import type { StorageFailover } from "../../contract/storage.ts";
+import type { StorageFailover } from "../../contract/backend.ts";
 import type { Client, Row, Statement } from "../drivers/client.ts";
 import { mentionsReadOnly } from "../drivers/errors.ts";
 import { statement } from "../statements/statement.ts";

@@ -45,8 +45,8 @@ export function accessStatements(owed: string) {
     }),
 
     /** Lists what keeps this role from using the needed privileges. Ignores tables that do not exist. */
-    missingRights: statement({
-      name: "missing_rights",
+    missingPrivileges: statement({
+      name: "missing_privileges",
       parameters: { schema: parameter.text, needed: PRIVILEGES },
       sql: ({ schema, needed }, columns) => `
         select ${columns}

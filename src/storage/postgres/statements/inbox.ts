@@ -2,7 +2,7 @@
  * The statements with which a consumer processes messages. `storage/contract/inbox.ts` describes the statuses.
  *
  * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
- * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * If the handler fails, the row is rolled back with its work, and `parkMessage` or `deadLetterMessage` inserts another.
  * `holdMessage` inserts a row that is committed before the handler runs.
  *
  * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
@@ -160,8 +160,8 @@ function arrivalStatements(owed: string) {
     }),
 
     /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
-    outrankMessage: statement({
-      name: "outrank_message",
+    markMessageStale: statement({
+      name: "mark_message_stale",
       plan: "each execution",
       parameters: { consumer: parameter.text, messageId: parameter.text, now: parameter.clock },
       sql: ({ consumer, messageId, now }) => `
@@ -202,8 +202,8 @@ function arrivalStatements(owed: string) {
      * Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. One
      * statement inserts both, so that a crash cannot leave the first without the second.
      */
-    buryMessage: statement({
-      name: "bury_message",
+    deadLetterMessage: statement({
+      name: "dead_letter_message",
       parameters: {
         ...MESSAGE_PARAMETERS,
         ...CONTENT_PARAMETERS,

@@ -126,8 +126,8 @@ export function inspectStatements() {
     }),
 
     /** Estimates each table's row versions that await vacuum. They are unrelated to dead deliveries. */
-    deadRows: statement({
-      name: "dead_rows",
+    bloat: statement({
+      name: "bloat",
       parameters: { schema: parameter.text },
       sql: ({ schema }, columns) => `
         select ${columns}

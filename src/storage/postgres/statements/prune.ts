@@ -4,7 +4,7 @@
  * `prunable` finds candidates without locking them. Then, in one transaction, `lockPrunable` locks the chosen events,
  * and `prune` or `prunePart` checks their deliveries again and deletes.
  */
-import type { PruneArm } from "../../contract/operations.ts";
+import type { PruneRule } from "../../contract/operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
 import type { List } from "../../sql/backend_queries/query.ts";
@@ -234,7 +234,7 @@ export function pruneStatements(owed: string) {
  *
  * @param after the cursor of the last event that was scanned, or empty text to start at the first
  */
-function eventsAfter(owed: string, rule: PruneArm, after: string, retention: RetentionSql): string {
+function eventsAfter(owed: string, rule: PruneRule, after: string, retention: RetentionSql): string {
   if (rule === "own") {
     const expiry = expiryOf("event");
     const afterExpiry = `coalesce(nullif(split_part(${after}, ' ', 1), '')::bigint, ${MIN_BIGINT})`;

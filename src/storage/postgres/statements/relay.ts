@@ -1,4 +1,3 @@
-import { literal } from "../identifiers.ts";
 import { SKIP_FLUSH } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
@@ -36,12 +35,6 @@ export function relayStatements(owed: string) {
       name: "remove_heartbeat",
       parameters: { worker: parameter.text },
       sql: ({ worker }) => `delete from ${owed}.heartbeats where worker = ${worker} and ${SKIP_FLUSH}`,
-    }),
-
-    /** Returns a row if the migration that adds pauses has run. */
-    hasPauses: statement({
-      name: "has_pauses",
-      sql: () => `select 1 where to_regclass(${literal(`${owed}.pauses`)}) is not null`,
     }),
 
     /** Writes a pause, unless another writer has changed its version. Waits for such a writer's row lock. */

@@ -13,7 +13,7 @@ import type { Answer, Fence, FencedSettlement } from "../../contract/settlement.
 import { byClaim, columnsOf, isForgotten } from "../../sql/settle.ts";
 import { flag, text } from "../../sql/columns.ts";
 import type { ParameterSql } from "../../sql/statement.ts";
-import type { Renewal } from "../../contract/storage.ts";
+import type { Renewal } from "../../contract/backend.ts";
 import { stamp, stampOrNull } from "../timestamps.ts";
 import { appendFailure } from "./failures.ts";
 import { HISTORY_COLUMNS } from "./fragments/deliveries.ts";

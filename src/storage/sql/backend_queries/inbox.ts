@@ -51,11 +51,11 @@ export interface ConsumingQueries {
   /** Stores the rank of a key and returns a row, unless the key already has a higher rank. */
   rankMessage: Query<{ consumer: string; key: string | null; rank: bigint; messageId: string; now: Now }>;
   /** Ends the message that this transaction has inserted as `stale`. */
-  outrankMessage: Query<{ consumer: string; messageId: string; now: Now }>;
+  markMessageStale: Query<{ consumer: string; messageId: string; now: Now }>;
   /** Inserts a message for a later retry. Returns no row for a duplicate. */
   parkMessage: Query<UnprocessedMessage & RetryTime & { blocksKey: boolean; now: Now }>;
   /** Inserts a message as dead, with its content in `dead_messages`. Returns no row for a duplicate. */
-  buryMessage: Query<UnprocessedMessage & { reason: DeadReason; now: Now }>;
+  deadLetterMessage: Query<UnprocessedMessage & { reason: DeadReason; now: Now }>;
   /** Records an outcome and returns a row, if the claim holds. A dead message's content moves to `dead_messages`. */
   settleMessage: Query<Fence & MessageOutcome & { now: Now }>;
   /** The time until a parked message can be claimed. It is negative if one is overdue, and null if none is parked. */

@@ -1,6 +1,6 @@
 import type { Instant } from "../../../util/instant.ts";
 import type { CleanupSearch } from "../../contract/cleanup.ts";
-import type { Prunable, PruneArm, PruneCandidate } from "../../contract/operations.ts";
+import type { Prunable, PruneCandidate, PruneRule } from "../../contract/operations.ts";
 import type { BlockedKeys } from "../../contract/ordered.ts";
 import type { EventRecord, NewDelivery, Reopened } from "../../contract/records.ts";
 import type { List, Now, Optional, Query } from "./query.ts";
@@ -63,7 +63,7 @@ export interface PruneQueries {
    * empty, or a candidate's cursor, whose format each backend chooses.
    */
   prunable: Query<
-    PruneSettings & { rule: PruneArm; after: string; maxEvents: number; maxRows: number },
+    PruneSettings & { rule: PruneRule; after: string; maxEvents: number; maxRows: number },
     PruneCandidate
   >;
   /** Counts, in one row, what all rules together would delete. */

@@ -5,7 +5,7 @@ import type { List, Now, Optional, Query } from "./query.ts";
 /** How long the announcements of an app's other releases are kept after they were last seen. */
 export const ANNOUNCEMENT_RETENTION_DAYS = 90;
 
-/** Queries of `Storage` itself. */
+/** Queries of `Backend` itself. */
 export interface OutboxQueries {
   /** The events that match every given filter, in firing order. */
   findEvents: Query<{ name: Optional<string>; ids: Optional<List> }, EventRecord>;

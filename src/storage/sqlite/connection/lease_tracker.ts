@@ -1,4 +1,4 @@
-import type { Renewal } from "../../contract/storage.ts";
+import type { Renewal } from "../../contract/backend.ts";
 import type { Fence } from "../../contract/settlement.ts";
 import { claimKey } from "../../sql/settle.ts";
 import { realTimers } from "../../../util/clock.ts";

@@ -145,7 +145,7 @@ export class WriteQueue {
 /** Process-wide state of one database. Kept at module level because independently created storages must share it. */
 export interface SharedState {
   readonly queue: WriteQueue;
-  /** Called by `Storage.wake`, to tell this process's relays that there may be new deliveries. */
+  /** Called by `Backend.wake`, to tell this process's relays that there may be new deliveries. */
   readonly listeners: Set<() => void>;
   /** When a writer last gave up waiting for another connection's lock, by `realTimers`. */
   lockTimedOutAt?: number;

@@ -10,7 +10,7 @@ import { REQUIRE_FAILURES_COLUMN } from "../../sql/settle.ts";
 import { type ColumnsOf, instant, integer } from "../../sql/columns.ts";
 import type { List, Now } from "../../sql/backend_queries/query.ts";
 import { type ParameterSql, variants } from "../../sql/statement.ts";
-import type { ClaimedReceiver } from "../../contract/storage.ts";
+import type { ClaimedReceiver } from "../../contract/backend.ts";
 import type { TargetQuota } from "../../contract/targets.ts";
 import {
   leasedColumns,

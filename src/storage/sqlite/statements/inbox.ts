@@ -2,7 +2,7 @@
  * The statements with which a consumer processes messages. `storage/contract/inbox.ts` describes the statuses.
  *
  * A message gets its inbox row from one of four inserts. Usually that is `beginMessage`, in the handler's transaction.
- * If the handler fails, the row is rolled back with its work, and `parkMessage` or `buryMessage` inserts another.
+ * If the handler fails, the row is rolled back with its work, and `parkMessage` or `deadLetterMessage` inserts another.
  * `holdMessage` inserts a row that is committed before the handler runs.
  *
  * A parked message is retried like a delivery: `claimMessages`, then `openMessage` in the handler's transaction, then
@@ -137,7 +137,7 @@ function arrivalStatements({ inbox, inboxKeysIndex, ranks, deadMessages }: Table
     }),
 
     /** Ends a message whose rank was too low. It needs no fence, because this transaction has inserted the row. */
-    outrankMessage: statement({
+    markMessageStale: statement({
       parameters: { consumer: parameter.text, messageId: parameter.text, now: parameter.clock },
       sql: ({ consumer, messageId, now }) => `
         update ${inbox}
@@ -173,7 +173,7 @@ function arrivalStatements({ inbox, inboxKeysIndex, ranks, deadMessages }: Table
     }),
 
     /** Dead-letters a message. Its inbox row deduplicates it, and its row in `dead_messages` keeps its content. */
-    buryMessage: [
+    deadLetterMessage: [
       statement({
         parameters: {
           ...MESSAGE_PARAMETERS,

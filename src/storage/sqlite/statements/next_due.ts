@@ -1,6 +1,6 @@
 /** The reads that tell a relay when its unordered receivers next have work. They take no write lock. */
 import { integer, json, mapped, nullable, text } from "../../sql/columns.ts";
-import type { Position } from "../../contract/storage.ts";
+import type { Position } from "../../contract/backend.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";

@@ -5,7 +5,7 @@
  * `rememberPruned`, and then either `pruneDeliveries` and `prune`, or for an oversized event `prunePart` and
  * `beginPrune`.
  */
-import type { PruneArm } from "../../contract/operations.ts";
+import type { PruneRule } from "../../contract/operations.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { PARTLY_PRUNED_SECONDS, perRule } from "../../sql/prune.ts";
 import { optional } from "../../sql/statement.ts";
@@ -171,7 +171,7 @@ export function pruneStatements(tables: Tables) {
 }
 
 /** Whether a retention rule applies to an event now, whatever the state of its deliveries. */
-function ruleApplies(tables: Tables, rule: PruneArm, event: string, settings: PruneSql): string {
+function ruleApplies(tables: Tables, rule: PruneRule, event: string, settings: PruneSql): string {
   if (rule === "own") return isPastOwnRetention(tables, event, settings);
   if (rule === "ordinary") return isPastDefaultRetention(event, settings);
   return `${event}.delete_when = '${rule}'`;

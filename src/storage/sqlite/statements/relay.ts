@@ -28,9 +28,6 @@ export function relayStatements({ heartbeats, pauses }: Tables) {
       sql: ({ worker }) => `delete from ${heartbeats} where worker = ${worker}`,
     }),
 
-    /** Returns a row if the migration that adds pauses has run. */
-    hasPauses: statement({ sql: () => findTable(pauses) }),
-
     /** Writes a pause, unless another writer has changed its version. */
     writePause: statement({
       parameters: {

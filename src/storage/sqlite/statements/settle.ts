@@ -8,7 +8,7 @@
 import type { Fence, FencedSettlement } from "../../contract/settlement.ts";
 import { type ClaimedTogether, columnsOf, failureJson, type SettlementColumns } from "../../sql/settle.ts";
 import { instant, json, nullable, text } from "../../sql/columns.ts";
-import type { Renewal } from "../../contract/storage.ts";
+import type { Renewal } from "../../contract/backend.ts";
 import { appendFailure } from "./failures.ts";
 import { FENCE_PARAMETERS, FENCES, hasFence, isHeld, isHeldByClaim, isParked } from "./fragments/leases.ts";
 import { CLOCK, microseconds } from "./fragments/time.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { LeaseRenewer } from "../../../../src/delivery/attempt/lease_renewer.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
-import type { Renewal } from "../../../../src/storage/contract/storage.ts";
+import type { Renewal } from "../../../../src/storage/contract/backend.ts";
 import { describeDuration } from "../../../../src/util/duration.ts";
 import { WriteOutage } from "../../../../src/util/write_outage.ts";
 import { attemptOf, coreOf } from "../given.ts";

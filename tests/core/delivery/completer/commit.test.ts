@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { DurableContext } from "../../../../src/delivery/executor/context.ts";
 import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
-import type { Acknowledgement, Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Acknowledgement, Backend } from "../../../../src/storage/contract/backend.ts";
 import { errorType } from "../../../../src/util/error_type.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
 import { turn } from "../../../support/wait_for.ts";
@@ -12,7 +12,7 @@ import { VirtualTime } from "../../../support/virtual_time.ts";
 const silence = () => new Promise<never>(() => {});
 
 /** An attempt that has requested its transaction, on a stub storage. */
-function asked(verbs: Partial<Storage>) {
+function asked(verbs: Partial<Backend>) {
   const capabilities = { singleWriter: false, maxConcurrency: 10 };
   const core = coreOf({ capabilities, ...verbs });
   const { attempt } = attemptOf(core, 1);

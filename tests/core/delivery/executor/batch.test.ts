@@ -9,7 +9,7 @@ import { callHandler } from "../../../../src/delivery/executor/call_handler.ts";
 import { WriteProbe } from "../../../../src/delivery/attempt/write_probe.ts";
 import { commit } from "../../../../src/delivery/completer/commit.ts";
 import { LeaseLost } from "../../../../src/errors.ts";
-import type { Acknowledgement } from "../../../../src/storage/contract/storage.ts";
+import type { Acknowledgement } from "../../../../src/storage/contract/backend.ts";
 import { attemptOf, contextOf, coreOf } from "../given.ts";
 import { VirtualTime } from "../../../support/virtual_time.ts";
 

@@ -10,6 +10,7 @@ import { temporaryFile } from "../../../support/databases.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { attemptOf, coreOf } from "../given.ts";
 import { VirtualTime } from "../../../support/virtual_time.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const slotsFor = (capacity: number, reserved: number, receivers: number) =>
   new TransactionSlots(new TransactionBudget(capacity), receivers, reserved);
@@ -114,7 +115,7 @@ it("on libSQL, other writes overtake receivers that wait for a transaction", asy
   await outbox.transaction((tx) => fireAll(tx, range(30).map((n) => Sent(n))));
   const delivering = deliverPending(outbox, { concurrency: 30 });
   await waitFor(() => calls === 30 && opened === 1, { what: "all handlers to start" });
-  const openedBeforeWrite = outbox.storage.transaction(() => Promise.resolve(opened));
+  const openedBeforeWrite = backendOf(outbox.storage).transaction(() => Promise.resolve(opened));
   gate.resolve();
   assert.deepEqual(await delivering, { succeeded: 30 });
   assert.equal(await openedBeforeWrite, 1);

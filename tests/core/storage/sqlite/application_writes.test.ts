@@ -7,6 +7,7 @@ import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.
 import { range } from "../../../suite/storage/samples.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { aMessage, claim, count, fire as append, GivenFile } from "./given.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 const INSERT = "insert into notes values (1)";
@@ -32,7 +33,7 @@ describe("libSQL: background writes never block the application", () => {
       await using given = new GivenFile();
       const client = given.client();
       await client.execute("create table notes (note)");
-      const storage = libsqlStorage(source === "a factory" ? () => given.client() : client);
+      const storage = backendOf(libsqlStorage(source === "a factory" ? () => given.client() : client));
       let written = await writeDuring(client, () => storage.migrate());
       await append(storage, 6);
       written += await writeDuring(client, async () => {
@@ -42,8 +43,8 @@ describe("libSQL: background writes never block the application", () => {
         await storage.renew(rows.map(({ fence }) => ({ fence, leaseMs: 60_000 })));
         await storage.settle(rows.map(({ fence }) => ({ fence, settlement: { kind: "succeeded" } })));
         const asDead = { attempts: 1, maxAttempts: 1, reason: "exhausted", error: "failed" } as const;
-        assert.equal(await storage.inbox.bury(aMessage("a"), asDead), true);
-        assert.equal(await storage.inbox.bury(aMessage("a"), asDead), false);
+        assert.equal(await storage.inbox.deadLetter(aMessage("a"), asDead), true);
+        assert.equal(await storage.inbox.deadLetter(aMessage("a"), asDead), false);
         const lease = { worker: "a", leaseMs: 60_000, maxAttempts: 1 };
         assert.ok(await storage.transaction((tx) => storage.inbox.hold(tx, aMessage("b"), lease)));
         await storage.transaction((tx) => storage.inbox.begin(tx, aMessage("c"), 60_000, 1n));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient, type Transaction, type TransactionMode } from "@libsql/client";
 import { queueOf } from "../../../../src/storage/sqlite/connection/queued_client.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { DatabaseUnreachable } from "../../../../src/errors.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { takeTime, waitFor, withinHangLimit } from "../../../support/wait_for.ts";
@@ -10,7 +10,7 @@ import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 
 /** Only timers release the lock, so a fire that blocked the event loop would time out instead. */
-async function fireBehind(holder: Transaction, storage: Storage): Promise<void> {
+async function fireBehind(holder: Transaction, storage: Backend): Promise<void> {
   const order: string[] = [];
   const release = async () => {
     for (const _ of range(10)) await takeTime(10);

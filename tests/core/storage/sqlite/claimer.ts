@@ -3,9 +3,10 @@ import { argv } from "node:process";
 import { createClient } from "@libsql/client";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const [url, worker, share] = argv.slice(2) as [string, string, string];
-const storage = libsqlStorage(() => queuedClient(createClient({ url })));
+const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url }))));
 const receivers = ["a", "b", "c"].map((key) => ({ key, leaseMs: 60_000 }));
 console.log("ready");
 const claimed: string[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Client, createClient, type Transaction } from "@libsql/client";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { claim, count, fire, GivenFile } from "./given.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 
@@ -20,7 +20,7 @@ function forwardingTo(client: Client): Client {
 
 describe("libSQL: clients", () => {
   it("the transaction's type is the driver's", async () => {
-    const storage: Storage<Transaction> = libsqlStorage(createClient({ url: ":memory:" }));
+    const storage: Backend<Transaction> = backendOf(libsqlStorage(createClient({ url: ":memory:" })));
     const rows = await storage.transaction(async ({ client }) => (await client.execute("select 1 as one")).rows);
     assert.equal(rows[0]!.one, 1);
     await storage.close();
@@ -32,7 +32,7 @@ describe("libSQL: clients", () => {
     const seen: unknown[] = [];
     for (const intMode of ["number", "bigint", "string"] as const) {
       const client = createClient({ url: given.file.url, intMode });
-      const storage = libsqlStorage(client);
+      const storage = backendOf(libsqlStorage(client));
       if (intMode === "number") await fire(storage);
       const [row] = await storage.findDeliveries({});
       const [held] = await claim(storage);
@@ -53,10 +53,10 @@ describe("libSQL: clients", () => {
   it("a factory is called at first use, and its client closed with the storage", async () => {
     await using given = await GivenFile.migrated();
     const made: ReturnType<typeof createClient>[] = [];
-    const storage = libsqlStorage(() => {
+    const storage = backendOf(libsqlStorage(() => {
       made.push(createClient({ url: given.file.url }));
       return made.at(-1)!;
-    });
+    }));
     assert.equal(made.length, 0);
     await fire(storage);
     await storage.health();
@@ -69,9 +69,9 @@ describe("libSQL: clients", () => {
     await using given = new GivenFile();
     const client = createClient({ url: ":memory:" });
     const [memory, file] = [libsqlStorage(client), given.storage()];
-    await fire(memory);
-    assert.deepEqual(await memory.pendingMigrations(), []);
-    assert.equal(memory.capabilities.maxConcurrency, 1);
+    await fire(backendOf(memory));
+    assert.deepEqual(await backendOf(memory).pendingMigrations(), []);
+    assert.equal(backendOf(memory).capabilities.maxConcurrency, 1);
     assert.equal((await file.pendingMigrations()).length, file.migrations.length);
     assert.ok(file.capabilities.maxConcurrency > 1_000);
     await memory.close();
@@ -83,10 +83,10 @@ describe("libSQL: clients", () => {
     const refusal = /Cannot use this as a libSQL client: expected what createClient\(\) returns/;
     assert.throws(() => libsqlStorage({} as never), refusal);
     assert.throws(() => libsqlStorage(undefined as never), /got undefined. If you passed db.\$client/);
-    await assert.rejects(libsqlStorage((() => ({})) as never).health(), refusal);
+    await assert.rejects(backendOf(libsqlStorage((() => ({})) as never)).health(), refusal);
   });
 
-  const setups: Record<string, (connect: () => Client) => { own: Client; storage: Storage }> = {
+  const setups: Record<string, (connect: () => Client) => { own: Client; storage: Backend }> = {
     "a plain client": (connect) => {
       const own = connect();
       return { own, storage: libsqlStorage(own) };
@@ -99,7 +99,10 @@ describe("libSQL: clients", () => {
       const own = connect();
       return { own, storage: libsqlStorage(queuedClient(own)) };
     },
-    "a second client that is queued": (connect) => ({ own: queuedClient(connect()), storage: libsqlStorage(connect) }),
+    "a second client that is queued": (connect) => ({
+      own: queuedClient(connect()),
+      storage: backendOf(libsqlStorage(connect)),
+    }),
     "a proxy that is queued": (connect) => {
       const own = queuedClient(forwardingTo(connect()));
       return { own, storage: libsqlStorage(own) };
@@ -134,7 +137,7 @@ describe("libSQL: clients", () => {
 
   it("in memory, a write on the client inside the storage's transaction fails with its cause", async () => {
     const client = createClient({ url: ":memory:" });
-    const storage = libsqlStorage(client);
+    const storage = backendOf(libsqlStorage(client));
     await assert.rejects(storage.transaction(() => client.execute("create table notes (note)")), {
       code: "TRANSACTION_ACTIVE",
     });

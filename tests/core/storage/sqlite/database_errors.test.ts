@@ -7,6 +7,7 @@ import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
 import { startHrana } from "../../../support/hrana_server.ts";
 import { tcpProxy } from "../../../support/tcp_proxy.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 describe("libSQL: database errors", () => {
   it("reports a full database and loses nothing", async () => {
@@ -65,9 +66,9 @@ describe("libSQL: database errors", () => {
     const client = given.client({ concurrency: 1 });
     const storage = given.storage(client);
     await fire(storage);
-    assert.deepEqual(await storage.operations.missingRights({ prunes: true, ordered: false }), []);
+    assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: false }), []);
     await client.execute("pragma query_only = 1");
-    assert.deepEqual(await storage.operations.missingRights({ prunes: true, ordered: false }), [{
+    assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: false }), [{
       what: "write: the database is read-only",
       remedy: "Let this process write to the file and its directory",
       hides: false,
@@ -80,9 +81,9 @@ describe("libSQL: database errors", () => {
   });
 
   it("reports a database that cannot be opened as unreachable", async () => {
-    const storage = libsqlStorage(() => createClient({ url: "file:/nowhere/at/all/shop.db" }), {
+    const storage = backendOf(libsqlStorage(() => createClient({ url: "file:/nowhere/at/all/shop.db" }), {
       address: "file:/nowhere/at/all/shop.db",
-    });
+    }));
     await assert.rejects(storage.health(), (error: Error) => {
       assert.ok(error instanceof DatabaseUnreachable, String(error));
       assert.match(error.message, /\/nowhere\/at\/all\/shop\.db/);
@@ -94,7 +95,7 @@ describe("libSQL: database errors", () => {
   it("reports a file that is not a database", async () => {
     await using given = new GivenFile();
     writeFileSync(given.file.path, "this is a shopping list, and it is long enough to be read as a header".repeat(20));
-    const storage = libsqlStorage(() => createClient({ url: given.file.url }));
+    const storage = backendOf(libsqlStorage(() => createClient({ url: given.file.url })));
     await assert.rejects(storage.health(), /not a SQLite database/);
     await storage.close();
   });
@@ -115,7 +116,7 @@ describe("libSQL: database errors", () => {
     await using given = new GivenFile();
     const first = await startHrana(given.file.path);
     const client = createClient({ url: first.url });
-    const storage = libsqlStorage(client, { address: first.url });
+    const storage = backendOf(libsqlStorage(client, { address: first.url }));
     await storage.migrate();
     await fire(storage);
     await first[Symbol.asyncDispose]();
@@ -144,7 +145,7 @@ describe("libSQL: database errors", () => {
     const [one, other] = [given.storage(client), libsqlStorage(client, { prefix: "shop_" })];
     await other.migrate();
     await fire(one);
-    assert.equal((await other.health()).owed, 0);
+    assert.equal((await backendOf(other).health()).owed, 0);
     assert.equal((await one.health()).owed, 1);
     await other.close();
   });
@@ -154,7 +155,7 @@ describe("libSQL: database errors", () => {
     await using server = await startHrana(given.file.path);
     const proxy = await tcpProxy(server.url);
     const client = createClient({ url: proxy.url });
-    const storage = libsqlStorage(client);
+    const storage = backendOf(libsqlStorage(client));
     try {
       proxy.loseAnswerTo(/commit/i, "cut");
       await assert.rejects(fire(storage), (error) => {

@@ -2,7 +2,7 @@ import { type Client, createClient } from "@libsql/client";
 import { libsqlStorage } from "../../../../src/storage/sqlite/mod.ts";
 import type { KeptMessage } from "../../../../src/storage/contract/inbox.ts";
 import type { ClaimedDelivery } from "../../../../src/storage/contract/records.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { aDelivery, anEvent, range } from "../../../suite/storage/samples.ts";
 
@@ -23,8 +23,8 @@ export class GivenFile implements AsyncDisposable {
     return client;
   }
 
-  storage(client = this.client()): Storage {
-    const storage = libsqlStorage(client);
+  storage(client = this.client()): Backend {
+    const storage = backendOf(libsqlStorage(client));
     this.#open.unshift(storage);
     return storage;
   }
@@ -36,13 +36,13 @@ export class GivenFile implements AsyncDisposable {
 }
 
 /** Writes `count` events with one delivery each. */
-export async function fire(storage: Storage, count = 1, receiverKey = "stock.reserve"): Promise<void> {
+export async function fire(storage: Backend, count = 1, receiverKey = "stock.reserve"): Promise<void> {
   const events = range(count).map(() => anEvent());
   const newDeliveries = events.map((event) => aDelivery(event, { receiverKey }));
   await storage.transaction((tx) => storage.append(tx, events, newDeliveries));
 }
 
-export function claim(storage: Storage, limit = 100, leaseMs = 60_000): Promise<ClaimedDelivery[]> {
+export function claim(storage: Backend, limit = 100, leaseMs = 60_000): Promise<ClaimedDelivery[]> {
   return storage.claim({ worker: "worker-a", limit, receivers: [{ key: "stock.reserve", leaseMs }] });
 }
 

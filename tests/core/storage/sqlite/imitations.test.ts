@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, it } from "node:test";
-import { createOutbox, drainOutbox, event, fire, receiver } from "@owed/outbox";
+import { createOutbox, event, fire, receiver } from "@owed/outbox";
+import { drainOutbox } from "@owed/outbox/testing";
 import { type SqliteDatabase, sqliteStorage } from "@owed/outbox/sqlite";
 
 const require = createRequire(import.meta.url);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { takeTime, withinHangLimit } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
@@ -16,7 +16,7 @@ async function pass(clock: StoppedClock, ms: number): Promise<number> {
 }
 
 /** Asserts that no rival can claim a row until a whole lease after this time. */
-async function assertLeasedFrom(rival: Storage, time: number): Promise<void> {
+async function assertLeasedFrom(rival: Backend, time: number): Promise<void> {
   const receivers = [{ key: "stock.reserve", leaseMs: 60_000 }];
   const now = BigInt(time + LEASE_MS) * 1000n;
   assert.deepEqual(await rival.claim({ worker: "rival", receivers, limit: 10, now }), []);

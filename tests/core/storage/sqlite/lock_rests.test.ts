@@ -15,7 +15,7 @@ import {
 import { sqliteStorage } from "../../../../src/storage/sqlite/builtin.ts";
 import { LockRests } from "../../../../src/storage/sqlite/connection/lock_rests.ts";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
 import { range } from "../../../suite/storage/samples.ts";
 import { temporaryFile } from "../../../support/databases.ts";
@@ -46,13 +46,13 @@ class RecordedRests extends StoppedClock {
   }
 }
 
-const drivers: Record<string, (path: string) => Storage> = {
-  "libSQL": (path) => libsqlStorage(() => queuedClient(createClient({ url: `file:${path}` }))),
-  "node:sqlite": (path) => sqliteStorage(() => new DatabaseSync(path)),
+const drivers: Record<string, (path: string) => Backend> = {
+  "libSQL": (path) => backendOf(libsqlStorage(() => queuedClient(createClient({ url: `file:${path}` })))),
+  "node:sqlite": (path) => backendOf(sqliteStorage(() => new DatabaseSync(path))),
 };
 
 /** Each runs `work` in nine transactions without a break. */
-const workers: Record<string, (storage: Storage, work: () => void) => Promise<void>> = {
+const workers: Record<string, (storage: Backend, work: () => void) => Promise<void>> = {
   async deliverPending(storage, work) {
     const book = receiver(Placed, "book", (_, ctx) => ctx.transaction().then(work));
     await using outbox = createOutbox({ storage, receivers: [book] });

@@ -10,6 +10,7 @@ import { startProcess } from "../../../support/processes.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { aDelivery, anEvent } from "../../../suite/storage/samples.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const Fired = event<{ n: number }>("outage.fired");
 
@@ -72,7 +73,7 @@ describe("libSQL: losing the database", () => {
     };
     await Promise.all([outbox.transaction((tx) => fireAll(tx, upTo(20).map((n) => Fired({ n: n + 20 })))), release()]);
     await waitFor(() => ran.length === fired, { what: "deliveries afterwards" });
-    await waitFor(async () => (await outbox.storage.health()).owed === 0, { what: "the records" });
+    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0, { what: "the records" });
     stop.abort();
     assert.deepEqual(await relay, { succeeded: fired });
     assert.deepEqual([...ran].sort((a, b) => a - b), upTo(fired));
@@ -83,10 +84,10 @@ describe("libSQL: losing the database", () => {
   it("concurrent reads do not create an empty file in place of a moved one", async () => {
     await using given = await GivenFile.migrated();
     await using outbox = outboxOn(given, []);
-    await outbox.storage.health();
+    await backendOf(outbox.storage).health();
     move(given.file.path, `${given.file.path}.away`);
     await Promise.all(
-      upTo(5).map(() => assert.rejects(outbox.storage.findEvents({}), /the file was moved or deleted/)),
+      upTo(5).map(() => assert.rejects(backendOf(outbox.storage).findEvents({}), /the file was moved or deleted/)),
     );
     assert.equal(existsSync(given.file.path), false);
   });
@@ -100,12 +101,14 @@ describe("libSQL: losing the database", () => {
     const stop = new AbortController();
     const relay = runRelay(outbox, { signal: stop.signal });
     await outbox.transaction((tx) => fireAll(tx, [Fired({ n: 1 })]));
-    await waitFor(async () => (await outbox.storage.health()).owed === 0 && ran.length === 1, { what: "a delivery" });
+    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0 && ran.length === 1, {
+      what: "a delivery",
+    });
     const { path } = given.file;
     move(path, `${path}.away`);
     const told = () => logs.lines("warning", "relay").filter((line) => line.includes("could not claim"));
     await waitFor(() => told().length > 0, { what: "the outage" });
-    await assert.rejects(outbox.storage.health(), (error: Error) => {
+    await assert.rejects(backendOf(outbox.storage).health(), (error: Error) => {
       assert.ok(error instanceof DatabaseUnreachable);
       assert.match(error.message, /the file was moved or deleted; restore it, or put a migrated database there/);
       return true;
@@ -122,11 +125,13 @@ describe("libSQL: losing the database", () => {
     move(other.file.path, path);
     await waitFor(() => ran.length === 2, { what: "what the new file owes" });
     await outbox.transaction((tx) => fireAll(tx, [Fired({ n: 3 })]));
-    await waitFor(async () => (await outbox.storage.health()).owed === 0 && ran.length === 3, { what: "the next one" });
+    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0 && ran.length === 3, {
+      what: "the next one",
+    });
     stop.abort();
     await relay;
     assert.deepEqual(ran, [1, 2, 3]);
-    const rows = await outbox.storage.findDeliveries({});
+    const rows = await backendOf(outbox.storage).findDeliveries({});
     assert.deepEqual(rows.map(({ status }) => status), ["succeeded", "succeeded"]);
     assert.equal(logs.lines("warning", "storage").filter((line) => line.includes("was replaced")).length, 1);
     await outbox.close();
@@ -135,7 +140,7 @@ describe("libSQL: losing the database", () => {
   it("detects a file replaced while idle before the next write", async () => {
     await using given = await GivenFile.migrated();
     await using other = await GivenFile.migrated();
-    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
+    const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))));
     await fire(storage, 3);
     move(given.file.path, `${given.file.path}.away`);
     move(other.file.path, given.file.path);
@@ -148,7 +153,7 @@ describe("libSQL: losing the database", () => {
   for (const how of ["renamed over", "deleted and made anew"] as const) {
     it(`a transaction whose file is ${how} while it is open is refused, and the next one is in the new file`, async () => {
       await using given = await GivenFile.migrated();
-      const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
+      const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))));
       await fire(storage, 3);
       await assert.rejects(
         storage.transaction(async (tx) => {
@@ -164,7 +169,7 @@ describe("libSQL: losing the database", () => {
       );
       // This client's commit exists only in the new file's WAL. Closing the old file must not delete it.
       const others = createClient({ url: given.file.url });
-      const theirs = libsqlStorage(others);
+      const theirs = backendOf(libsqlStorage(others));
       await fire(theirs, 2);
       await fire(storage, 1);
       assert.equal((await storage.health()).owed, 3);
@@ -177,7 +182,7 @@ describe("libSQL: losing the database", () => {
 
   it("a transaction whose file is deleted while it is open is refused", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
+    const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))));
     const work = storage.transaction(async (tx) => {
       const rolledBack = anEvent();
       await storage.append(tx, [rolledBack], [aDelivery(rolledBack)]);
@@ -190,7 +195,7 @@ describe("libSQL: losing the database", () => {
 
   it("replacing the file during a receiver's transaction discards it as an outage", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
+    const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))));
     await fire(storage);
     const [row] = await claim(storage);
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
@@ -203,7 +208,7 @@ describe("libSQL: losing the database", () => {
 
   it("queued writes go to the replacement file", async () => {
     await using given = await GivenFile.migrated();
-    const storage = libsqlStorage(() => queuedClient(createClient({ url: given.file.url })));
+    const storage = backendOf(libsqlStorage(() => queuedClient(createClient({ url: given.file.url }))));
     await fire(storage);
     const begun = Promise.withResolvers<void>();
     const end = Promise.withResolvers<void>();

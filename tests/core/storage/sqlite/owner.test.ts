@@ -32,7 +32,7 @@ it("libSQL: another user's file is readable, and writes fail with the reason", a
     assert.equal((await stranger.health()).owed, 1);
     await assert.rejects(fire(stranger), /Cannot write to the database: .* is read-only/);
     await assert.rejects(claim(stranger), /is read-only/);
-    const [missing] = await stranger.operations.missingRights({ prunes: true, ordered: false });
+    const [missing] = await stranger.operations.missingPrivileges({ prunes: true, ordered: false });
     assert.equal(missing?.what, "write: the database is read-only");
   });
   assert.equal((await claim(owner)).length, 1);

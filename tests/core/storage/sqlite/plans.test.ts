@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Client } from "@libsql/client";
-import type { PruneArm } from "../../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../../src/storage/contract/operations.ts";
 import type { Fence } from "../../../../src/storage/contract/settlement.ts";
 import { ALL_EVENTS } from "../../../../src/storage/sql/event_log.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { ofArm, request } from "../../../suite/storage/prune.ts";
 import { aDelivery, anEvent, forgotten, range, released, succeeded } from "../../../suite/storage/samples.ts";
 import { pruneAmong } from "../../../suite/storage/stale_prune.ts";
@@ -26,7 +26,7 @@ async function assertClaims(claiming: Promise<readonly unknown[]>): Promise<void
   assert.equal((await claiming).length, 1);
 }
 
-function appendTwo(storage: Storage, dueInMs: number | null): Promise<unknown> {
+function appendTwo(storage: Backend, dueInMs: number | null): Promise<unknown> {
   const events = [anEvent(), anEvent()];
   const deliveries = events.map((event) => aDelivery(event, { target: "b", dueInMs }));
   return storage.transaction((tx) => storage.append(tx, events, deliveries));
@@ -167,14 +167,14 @@ describe("libSQL: plans", () => {
         assertEachTargeted(`claim by ${Object.keys(only)}`, plans, /ORDER BY/);
       }
       assertEachTargeted("reopen", await libsqlPlansOf(client, (storage) => storage.reopen(REOPENED)), /GROUP BY/);
-      for (const arm of Object.keys(ofArm) as PruneArm[]) {
-        const search = await planOf(client, ({ operations }) => operations.pruneCandidates(request(arm)));
-        assertTargeted(`pruneCandidates ${arm}`, search);
+      for (const rule of Object.keys(ofArm) as PruneRule[]) {
+        const search = await planOf(client, ({ operations }) => operations.pruneCandidates(request(rule)));
+        assertTargeted(`pruneCandidates ${rule}`, search);
         // An event that fits in a batch, and one that does not.
         for (const deliveries of [1, 10_000]) {
           const candidates = [{ id: "a", cursor: "a", deliveries }];
-          const plans = await libsqlPlansOf(client, (storage) => pruneAmong(storage, candidates, request(arm)));
-          assertEachTargeted(`prune ${arm}, ${deliveries} deliveries`, plans, /GROUP BY/);
+          const plans = await libsqlPlansOf(client, (storage) => pruneAmong(storage, candidates, request(rule)));
+          assertEachTargeted(`prune ${rule}, ${deliveries} deliveries`, plans, /GROUP BY/);
         }
       }
       assertTargeted("countPrunable", await planOf(client, ({ operations }) => operations.countPrunable(1, null)));
@@ -187,7 +187,7 @@ describe("libSQL: plans", () => {
       assertTargeted("health", await planOf(client, (storage) => storage.health()), whole);
       const inspected = await planOf(client, ({ operations }) => operations.inspect());
       assertTargeted("inspect", inspected, [...whole, /^SCAN owed_receivers\b/]);
-      assertTargeted("unlisted receivers", await planOf(client, (storage) => storage.strangers([], 0)), whole);
+      assertTargeted("unlisted receivers", await planOf(client, (storage) => storage.unlistedReceivers([], 0)), whole);
       assertTargeted("releaseUnknown", await planOf(client, (storage) => storage.releaseUnknown("w", [])), whole);
     }
   });

@@ -7,6 +7,7 @@ import { storageSuite } from "../../../suite/storage/suite.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { startHrana } from "../../../support/hrana_server.ts";
 import { tursoClient } from "../../../support/turso_client.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const tables = [
   "events",
@@ -33,8 +34,8 @@ const behindServer = (name: string, connect: (config: { url: string }) => Client
     const [storage, second] = [libsqlStorage(client), libsqlStorage(other)];
     const table = (name: string) => `"owed_${name}"`;
     return {
-      storage,
-      second,
+      storage: backendOf(storage),
+      second: backendOf(second),
       client,
       table,
       query: async (sql) => (await aside.execute(sql)).rows,

@@ -10,6 +10,7 @@ import { temporaryFile } from "../../../support/databases.ts";
 import { startHrana } from "../../../support/hrana_server.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { claim, count, fire } from "./given.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const INSERT = "insert into orders values (1)";
 const LIMITS = { timeoutMs: 600_000, success: succeeded };
@@ -18,7 +19,7 @@ async function givenServer(url: "url" | "webSocketUrl", deliveries = 0) {
   const stack = new AsyncDisposableStack();
   const server = stack.use(await startHrana(stack.use(temporaryFile()).path));
   const client = stack.adopt(createClient({ url: server[url] }), (client) => client.close());
-  const storage = stack.adopt(libsqlStorage(client), (storage) => storage.close());
+  const storage = backendOf(stack.adopt(libsqlStorage(client), (storage) => storage.close()));
   await storage.migrate();
   await client.execute("create table orders (id)");
   if (deliveries > 0) await fire(storage, deliveries);
@@ -32,10 +33,10 @@ for (const [protocol, url] of [["HTTP", "url"], ["WebSocket", "webSocketUrl"]] a
       await using given = await givenServer(url);
       const before = given.server.requests;
       const event = anEvent();
-      await given.storage.transaction(async (tx) => {
+      await backendOf(given.storage).transaction(async (tx) => {
         assert.equal(given.server.requests - before, 1);
         await tx.client.execute(INSERT);
-        await given.storage.append(tx, [event], [aDelivery(event)]);
+        await backendOf(given.storage).append(tx, [event], [aDelivery(event)]);
         assert.equal(given.server.requests - before, 3);
       });
       assert.equal(await count(given.client, "owed_deliveries"), 1);
@@ -45,7 +46,7 @@ for (const [protocol, url] of [["HTTP", "url"], ["WebSocket", "webSocketUrl"]] a
       it(`checks a batch of ${size} in the same request`, async () => {
         await using given = await givenServer(url, size);
         const before = given.server.requests;
-        const opened = await given.storage.acknowledgeAll(given.fences, LIMITS);
+        const opened = await backendOf(given.storage).acknowledgeAll(given.fences, LIMITS);
         assert.equal(given.server.requests - before, 1);
         await opened!.tx.client.execute(INSERT);
         assert.deepEqual(await opened!.finishAll(Array(size).fill(succeeded)), Array(size).fill("applied"));
@@ -57,7 +58,7 @@ for (const [protocol, url] of [["HTTP", "url"], ["WebSocket", "webSocketUrl"]] a
         const holder = await given.client.transaction("write");
         await holder.execute(`update owed_deliveries set claimed_by = 'other' where id = ${given.fences[0]!.id}`);
         const before = given.server.requests;
-        const opening = given.storage.acknowledgeAll(given.fences, LIMITS);
+        const opening = backendOf(given.storage).acknowledgeAll(given.fences, LIMITS);
         await waitFor(() => given.server.requests > before, { what: "a BEGIN" });
         await holder.commit();
         const opened = await opening;
@@ -86,7 +87,7 @@ for (const [protocol, url] of [["HTTP", "url"], ["WebSocket", "webSocketUrl"]] a
       await holder.execute(INSERT);
       const before = given.server.requests;
       let starts = 0;
-      const working = given.storage.transaction(() => Promise.resolve(starts += 1));
+      const working = backendOf(given.storage).transaction(() => Promise.resolve(starts += 1));
       await waitFor(() => given.server.requests > before + 2, { what: "a repeated BEGIN" });
       assert.equal(starts, 0);
       await holder.commit();
@@ -96,8 +97,8 @@ for (const [protocol, url] of [["HTTP", "url"], ["WebSocket", "webSocketUrl"]] a
     it("frees the lock if the check of the claims fails", async () => {
       await using given = await givenServer(url, 1);
       await given.client.execute("drop table owed_deliveries");
-      await assert.rejects(given.storage.acknowledgeAll(given.fences, LIMITS), MigrationsMissing);
-      await given.storage.transaction((tx) => tx.client.execute(INSERT));
+      await assert.rejects(backendOf(given.storage).acknowledgeAll(given.fences, LIMITS), MigrationsMissing);
+      await backendOf(given.storage).transaction((tx) => tx.client.execute(INSERT));
       assert.equal(await count(given.client, "orders"), 1);
     });
   });

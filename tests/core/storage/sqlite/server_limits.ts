@@ -16,6 +16,7 @@ import { range } from "../../../suite/storage/samples.ts";
 import { temporaryFile } from "../../../support/databases.ts";
 import { type HranaServer, LOST_STREAM_STATUSES, startHrana } from "../../../support/hrana_server.ts";
 import { aMessage, count } from "./given.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ text: string }>("orders.placed");
 export const PLACED = Placed({ text: "" });
@@ -95,7 +96,7 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
 
     it("nor does a savepoint that is being rolled back", async () => {
       await using given = await givenServer(connect);
-      await given.storage.transaction(async (tx) => {
+      await backendOf(given.storage).transaction(async (tx) => {
         let late: Promise<unknown> | undefined;
         await assert.rejects(
           tx.savepoint(({ client }) => {
@@ -127,9 +128,9 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
 
       it(`and so does a consumer after ${ending}`, async () => {
         await using given = await givenServer(connect);
-        const handling = given.storage.transaction(async (tx) => {
+        const handling = backendOf(given.storage).transaction(async (tx) => {
           end(given.server);
-          await given.storage.inbox.confirm(tx);
+          await backendOf(given.storage).inbox.confirm(tx);
         });
         await assert.rejects(handling, WorkFailed);
       });
@@ -145,7 +146,7 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
           });
           await given.outbox.transaction((tx) => fire(tx, PLACED));
           await deliverPending(given.outbox, { limit: 1 });
-          const [row] = await given.storage.findDeliveries({});
+          const [row] = await backendOf(given.storage).findDeliveries({});
           assert.deepEqual([row!.status, row!.attempts], ["failed", 1]);
           assert.match(row!.lastError!, /timed out|expired|status:? (404|410)/);
           assert.deepEqual(await given.stored(), { orders: 0, events: 1 });
@@ -178,14 +179,17 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
       given.server.limits.replyBytes = 20_000;
       assert.deepEqual(await deliverPending(given.outbox), { succeeded: 30 });
       assert.deepEqual(received.sort(), texts);
-      const events = await given.storage.findEvents({});
+      const events = await backendOf(given.storage).findEvents({});
       assert.deepEqual(events.map(({ payload }) => JSON.parse(payload).text).sort(), texts);
-      assert.deepEqual(await given.storage.transaction((tx) => given.storage.findEvents({}, tx)), events);
+      assert.deepEqual(
+        await backendOf(given.storage).transaction((tx) => backendOf(given.storage).findEvents({}, tx)),
+        events,
+      );
     });
 
     it("do not stop a consumer's retries", async () => {
       await using given = await givenServer(connect);
-      const { inbox } = given.storage;
+      const { inbox } = backendOf(given.storage);
       const parking = { attempts: 1, maxAttempts: 3, wait: { ms: 0 }, error: "failed" };
       for (const n of range(4)) await inbox.park(aMessage(`${n}`, 4_000), parking);
       given.server.limits.replyBytes = 20_000;
@@ -206,20 +210,25 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
           });
         });
         given.server.limits.status = status;
-        await assert.rejects(given.storage.health(), DatabaseUnreachable);
-        await assert.rejects(given.storage.announce({ app: "a", release: "1", receivers: ["r"] }), DatabaseUnreachable);
+        await assert.rejects(backendOf(given.storage).health(), DatabaseUnreachable);
+        await assert.rejects(
+          backendOf(given.storage).announce({ app: "a", release: "1", receivers: ["r"] }),
+          DatabaseUnreachable,
+        );
         await assert.rejects(given.outbox.transaction((tx) => fire(tx, PLACED)), DatabaseUnreachable);
         given.server.limits.status = 200;
         await given.outbox.transaction((tx) => fire(tx, PLACED));
         await deliverPending(given.outbox, { limit: 1 });
-        assert.equal((await given.storage.findDeliveries({}))[0]!.attempts, 0);
+        assert.equal((await backendOf(given.storage).findDeliveries({}))[0]!.attempts, 0);
       });
     }
 
     for (const status of LOST_STREAM_STATUSES) {
       it(`a stream that is lost at COMMIT (${status}) leaves the outcome unknown`, async () => {
         await using given = await givenServer(connect);
-        const committing = given.storage.transaction(() => Promise.resolve(given.server.expireStreams(status)));
+        const committing = backendOf(given.storage).transaction(() =>
+          Promise.resolve(given.server.expireStreams(status))
+        );
         await assert.rejects(committing, OutcomeUnknown);
       });
     }
@@ -227,8 +236,8 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
     it("the 404 of an unknown database is reported", async () => {
       await using given = await givenServer(connect);
       given.server.limits.status = 404;
-      await assert.rejects(given.storage.health(), /status:? 404/);
-      await assert.rejects(given.storage.transaction(() => Promise.resolve()), /status:? 404/);
+      await assert.rejects(backendOf(given.storage).health(), /status:? 404/);
+      await assert.rejects(backendOf(given.storage).transaction(() => Promise.resolve()), /status:? 404/);
     });
 
     it("a failure to begin a receiver's transaction costs no attempt", async () => {
@@ -240,7 +249,7 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
       });
       await given.outbox.transaction((tx) => fire(tx, PLACED));
       await deliverPending(given.outbox, { limit: 1 });
-      assert.deepEqual([calls, (await given.storage.findDeliveries({}))[0]!.attempts], [1, 0]);
+      assert.deepEqual([calls, (await backendOf(given.storage).findDeliveries({}))[0]!.attempts], [1, 0]);
     });
   });
 }

@@ -8,7 +8,7 @@ import { DatabaseUnreachable, OutcomeUnknown } from "../../../../src/errors.ts";
 import { RemoteLibsql } from "../../../../src/storage/sqlite/drivers/libsql_remote.ts";
 import { Database } from "../../../../src/storage/sqlite/connection/database.ts";
 import { SqliteStorage } from "../../../../src/storage/sqlite/storage.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../../suite/storage/samples.ts";
 import { type TemporaryFile, temporaryFile } from "../../../support/databases.ts";
 import { type HranaServer, startHrana } from "../../../support/hrana_server.ts";
@@ -21,8 +21,8 @@ import { claim, fire } from "./given.ts";
 class Given implements AsyncDisposable {
   readonly server: HranaServer;
   readonly proxy: TcpProxy;
-  readonly storage: Storage<Transaction>;
-  readonly aside: Storage;
+  readonly storage: Backend<Transaction>;
+  readonly aside: Backend;
   readonly #closes: (() => PromiseLike<void>)[];
 
   constructor(file: TemporaryFile, server: HranaServer, proxy: TcpProxy) {
@@ -62,18 +62,18 @@ class Given implements AsyncDisposable {
   }
 }
 
-function storageOf(make: () => RemoteLibsql<Transaction>): Storage<Transaction> {
+function storageOf(make: () => RemoteLibsql<Transaction>): Backend<Transaction> {
   const database = new Database(make, { prefix: "owed_", storage: "libSQL", address: "the server" });
   return new SqliteStorage("libSQL", database, true);
 }
 
-async function insert(storage: Storage, tx: Parameters<Storage["append"]>[0]): Promise<void> {
+async function insert(storage: Backend, tx: Parameters<Backend["append"]>[0]): Promise<void> {
   const event = anEvent();
   await storage.append(tx, [event], [aDelivery(event)]);
 }
 
 describe("libSQL: an unresponsive server", () => {
-  const verbs: Record<string, (storage: Storage) => Promise<unknown>> = {
+  const verbs: Record<string, (storage: Backend) => Promise<unknown>> = {
     "a read": (storage) => storage.health(),
     "a claim": (storage) => claim(storage),
     "a transaction": (storage) => fire(storage),

@@ -13,6 +13,7 @@ import { tcpProxy } from "../../../support/tcp_proxy.ts";
 import { tursoClient } from "../../../support/turso_client.ts";
 import { aMessage, count } from "./given.ts";
 import { givenServer, INSERT, PLACED } from "./server_limits.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const PARKING = { attempts: 1, maxAttempts: 3, wait: { ms: 0 }, error: "failed" };
 
@@ -43,10 +44,10 @@ describe("Turso's serverless client", () => {
     it(`reads and writes after the server has closed its idle stream (${status})`, async () => {
       await using given = await givenServer(tursoClient);
       given.server.expireStreams(status);
-      assert.equal((await given.storage.health()).owed, 0);
+      assert.equal((await backendOf(given.storage).health()).owed, 0);
       given.server.expireStreams(status);
-      await given.storage.inbox.park(aMessage("1"), PARKING);
-      assert.equal((await given.storage.health()).owed, 0);
+      await backendOf(given.storage).inbox.park(aMessage("1"), PARKING);
+      assert.equal((await backendOf(given.storage).health()).owed, 0);
       assert.equal(await count(given.client, "owed_inbox"), 1);
     });
   }
@@ -55,7 +56,7 @@ describe("Turso's serverless client", () => {
     it(`holds no lock after a gateway answers a batch with ${status}`, async () => {
       await using given = await givenServer(tursoClient);
       using _ = interceptBatch(() => new Response("{}", { status }));
-      await assert.rejects(given.storage.inbox.park(aMessage("1"), PARKING), expected);
+      await assert.rejects(backendOf(given.storage).inbox.park(aMessage("1"), PARKING), expected);
       await given.client.execute(INSERT);
       assert.deepEqual(await given.stored(), { orders: 1, events: 0 });
     });
@@ -64,7 +65,7 @@ describe("Turso's serverless client", () => {
   it("sends a batch in one request with the client's token, and none once the client is closed", async () => {
     await using given = await givenServer(tursoClient);
     const client = createCompatClient({ url: given.server.url, authToken: "token" });
-    const { inbox } = libsqlStorage(client);
+    const { inbox } = backendOf(libsqlStorage(client));
     const sent: RequestInit[] = [];
     using _ = interceptBatch((request) => void sent.push(request));
     await inbox.park(aMessage("1"), PARKING);
@@ -76,12 +77,12 @@ describe("Turso's serverless client", () => {
 
   it("leaves the application's writes out of a batch that the server aborted", async () => {
     await using given = await givenServer(tursoClient);
-    await given.storage.inbox.park(aMessage("1", 4_000), PARKING);
+    await backendOf(given.storage).inbox.park(aMessage("1", 4_000), PARKING);
     given.server.limits.replyBytes = 1_000;
     const claim = { consumer: "billing", worker: "a", limit: 1, leaseMs: 60_000, outside: false };
-    await assert.rejects(given.storage.inbox.claim(claim), { code: "RESPONSE_TOO_LARGE" });
+    await assert.rejects(backendOf(given.storage).inbox.claim(claim), { code: "RESPONSE_TOO_LARGE" });
     // The batch's stream closes in the background, and the stand-in does not make a writer wait for the lock.
-    await given.storage.transaction(() => Promise.resolve());
+    await backendOf(given.storage).transaction(() => Promise.resolve());
     await given.client.execute(INSERT);
     const other = createClient({ url: given.server.url });
     assert.equal(await count(other, "orders").finally(() => other.close()), 1);
@@ -89,7 +90,7 @@ describe("Turso's serverless client", () => {
 
   it("frees the lock when work fails with a statement under way", async () => {
     await using given = await givenServer(tursoClient);
-    const failing = given.storage.transaction(({ client }) => {
+    const failing = backendOf(given.storage).transaction(({ client }) => {
       client.execute(INSERT).catch(() => {});
       return Promise.reject(new Error("timed out"));
     });
@@ -101,9 +102,9 @@ describe("Turso's serverless client", () => {
   it("names a rejected token, and a commit with an unknown outcome", async () => {
     await using given = await givenServer(tursoClient);
     given.server.limits.status = 401;
-    await assert.rejects(given.storage.health(), /rejects the login/);
+    await assert.rejects(backendOf(given.storage).health(), /rejects the login/);
     given.server.limits.status = 200;
-    const committing = given.storage.transaction(() => Promise.resolve(given.server.limits.status = 502));
+    const committing = backendOf(given.storage).transaction(() => Promise.resolve(given.server.limits.status = 502));
     await assert.rejects(committing, OutcomeUnknown);
   });
 
@@ -111,7 +112,7 @@ describe("Turso's serverless client", () => {
     await using given = await givenServer(tursoClient);
     await using proxy = await tcpProxy(given.server.url);
     const urls = [proxy.url, given.server.url];
-    const storage = libsqlStorage(() => createCompatClient({ url: urls.shift()! }));
+    const storage = backendOf(libsqlStorage(() => createCompatClient({ url: urls.shift()! })));
     proxy.stall();
     await assert.rejects(timingOut(storage.health()), DatabaseUnreachable);
     assert.equal((await storage.health()).owed, 0);

@@ -7,6 +7,7 @@ import { sqlIntake } from "../../../../src/delivery/sql_intake.ts";
 import { startRelay } from "../../../support/relay.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { openShop } from "./shop.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, i) => from + i);
 
@@ -122,7 +123,7 @@ describe("events from SQL that share a key", () => {
     await shop.fireSteps(9);
     const receivers = [{ key: "owed.fire", blocksOnDead: false, leaseMs: 3_600_000 }];
     const request = { worker: "crashed", receivers, limit: 9, maxBytes: 5, window: 9 };
-    assert.equal((await shop.outbox.storage.claimOrdered(request)).rows.length, 5);
+    assert.equal((await backendOf(shop.outbox.storage).claimOrdered(request)).rows.length, 5);
     assert.deepEqual(await deliverPending(shop.outbox), {});
     await shop.deliverTomorrow();
     assert.deepEqual(await shop.accepted(), range(1, 9));
@@ -136,7 +137,7 @@ describe("events from SQL that share a key", () => {
       insert into ${schema}.deliveries (event_id, receiver_key, max_attempts, order_key, available_at, owed_since)
       select gen_random_uuid(), 'owed.fire', 5, 'key-0', now(), now() from generate_series(1, 20000)`);
     const receivers = [{ key: "owed.fire", blocksOnDead: false, leaseMs: 60_000 }];
-    await storage.transaction(async (tx) => {
+    await backendOf(storage).transaction(async (tx) => {
       // The counters include the session's earlier transactions until it reports them.
       const countReads = async (): Promise<number> => {
         const [stats] = await (tx.client as TransactionSql)`
@@ -145,7 +146,7 @@ describe("events from SQL that share a key", () => {
         return stats!.reads;
       };
       const before = await countReads();
-      const { rows } = await storage.claimOrdered({ worker: "w", receivers, limit: 500, window: 128 }, tx);
+      const { rows } = await backendOf(storage).claimOrdered({ worker: "w", receivers, limit: 500, window: 128 }, tx);
       const reads = await countReads() - before;
       assert.equal(rows.length, 100);
       assert.ok(reads < 1000, `read ${reads} rows`);

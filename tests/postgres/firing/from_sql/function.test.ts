@@ -9,6 +9,7 @@ import { postgresStorage } from "../../../../src/storage/postgres/mod.ts";
 import { timeOfId } from "../../../../src/util/uuid.ts";
 import { freshDatabase } from "../../../support/databases.ts";
 import { openShop, psql } from "./shop.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const Placed = event("orders.placed");
 
@@ -33,12 +34,21 @@ describe("the SQL function fire", () => {
       commit;`,
     );
     const ids = stdout.trim().split("\n").filter((line) => line !== "f");
-    assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ id }) => id), ids, "and no notification");
+    assert.deepEqual(
+      (await backendOf(shop.outbox.storage).findEvents({})).map(({ id }) => id),
+      ids,
+      "and no notification",
+    );
     assert.equal(stderr.match(/WARNING: .* no relay with sqlIntake\(\)/g)?.length, 2, "once per transaction");
     assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 6 });
     assert.deepEqual(seen, [{ n: 1 }, { n: 2 }, { n: 3 }]);
 
-    await shop.outbox.storage.announce({ app: "app", release: "", receivers: ["owed.fire"], now: undefined });
+    await backendOf(shop.outbox.storage).announce({
+      app: "app",
+      release: "",
+      receivers: ["owed.fire"],
+      now: undefined,
+    });
     assert.equal((await psql(shop.url, `select ${shop.schema}.fire('orders.placed', '{}')`)).stderr, "");
   });
 
@@ -74,7 +84,7 @@ describe("the SQL function fire", () => {
       assert.equal(error.code, "22023");
       assert.doesNotMatch(`${error.message} ${error.detail} ${error.where}`, /secret/);
     }
-    assert.deepEqual(await shop.outbox.storage.findEvents({}), []);
+    assert.deepEqual(await backendOf(shop.outbox.storage).findEvents({}), []);
   });
 
   it("shares dedupe keys with TypeScript", async () => {
@@ -104,7 +114,7 @@ describe("the SQL function fire", () => {
       },
     };
     const seen: unknown[] = [];
-    const storage = postgresStorage(sql, { schema: name });
+    const storage = backendOf(postgresStorage(sql, { schema: name }));
     await using outbox = createOutbox({ storage, receivers: [sqlIntake(), recorder(seen)] });
     await psql(
       database.url,

@@ -28,6 +28,7 @@ import { startProcess, whenReady } from "../../../support/processes.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { openShop, psql } from "./shop.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const Changed = event("orders.changed", {
   version: 2,
@@ -83,7 +84,9 @@ describe("sqlIntake", () => {
   it("gets no event that is fired from TypeScript", async () => {
     await using shop = await openShop([receiver(Changed, "see", idle)]);
     await shop.outbox.transaction((tx) => fire(tx, Changed({ id: 1 })));
-    assert.deepEqual((await shop.outbox.storage.findDeliveries({})).map(({ receiverKey }) => receiverKey), ["see"]);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findDeliveries({})).map(({ receiverKey }) => receiverKey), [
+      "see",
+    ]);
   });
 
   it("refuses at once in a drain, and accepts after a fix and a requeue", async () => {
@@ -103,7 +106,7 @@ describe("sqlIntake", () => {
     assert.deepEqual(await drainOutbox(shop.outbox), { dead: 5, succeeded: 2 });
     assert.deepEqual([...seen], [1]);
     for (const [index, eventId] of ids.entries()) {
-      const [delivery] = await shop.outbox.storage.findDeliveries({ eventId });
+      const [delivery] = await backendOf(shop.outbox.storage).findDeliveries({ eventId });
       assert.match(delivery!.lastError!, refusals[index]![1]);
       assert.doesNotMatch(JSON.stringify(await showEvent(shop.outbox, eventId)), /secret/);
     }
@@ -129,7 +132,7 @@ describe("sqlIntake", () => {
     }
     await shop.fireSql(`'changed', '"paid"', 'k'`);
     assert.deepEqual(await deliverPending(old), { failed: 3 });
-    assert.deepEqual((await old.storage.findDeliveries({})).map(({ attempts }) => attempts), [0, 0, 0, 0]);
+    assert.deepEqual((await backendOf(old.storage).findDeliveries({})).map(({ attempts }) => attempts), [0, 0, 0, 0]);
     await drainOutbox(next);
     assert.deepEqual(seen, ["held", "paid", "held", "paid"]);
   });
@@ -169,7 +172,7 @@ describe("sqlIntake", () => {
     const options = { key: "order-1", receivers: ["remind"], reason: "paid" };
     assert.deepEqual(await cancelDeliveries(shop.outbox, options), { cancelled: 1 });
     assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2 });
-    const [reminder] = await shop.outbox.storage.findDeliveries({ receiverKey: "remind" });
+    const [reminder] = await backendOf(shop.outbox.storage).findDeliveries({ receiverKey: "remind" });
     assert.deepEqual([reminder!.status, reminder!.lastError], ["cancelled", "paid"]);
   });
 
@@ -198,14 +201,20 @@ describe("sqlIntake", () => {
     const delivering = deliverPending(shop.outbox);
     const resume = await onRunning.promise;
     const erasing = erase(shop.outboxWith([]), { eventIds: [during] });
-    await waitFor(async () => (await shop.outbox.storage.findEvents({ name: "orders.changed" })).length === 0, {
-      what: "the erasure",
-    });
+    await waitFor(
+      async () => (await backendOf(shop.outbox.storage).findEvents({ name: "orders.changed" })).length === 0,
+      {
+        what: "the erasure",
+      },
+    );
     resume(null);
     await Promise.all([delivering, erasing]);
-    const rows = await shop.outbox.storage.findDeliveries({});
+    const rows = await backendOf(shop.outbox.storage).findDeliveries({});
     assert.deepEqual(rows.map(({ receiverKey }) => receiverKey), ["owed.fire", "owed.fire"]);
-    assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ payload }) => payload), ["null ", "null "]);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findEvents({})).map(({ payload }) => payload), [
+      "null ",
+      "null ",
+    ]);
   });
 
   it("waits for an erasure that is marking the event, and then adds no delivery", async () => {
@@ -226,7 +235,7 @@ describe("sqlIntake", () => {
       await waiters(2);
     });
     await Promise.all(started);
-    assert.deepEqual((await shop.outbox.storage.findDeliveries({})).map(({ receiverKey }) => receiverKey), [
+    assert.deepEqual((await backendOf(shop.outbox.storage).findDeliveries({})).map(({ receiverKey }) => receiverKey), [
       "owed.fire",
     ]);
   });
@@ -236,7 +245,7 @@ describe("sqlIntake", () => {
     await using shop = await openShop([receiver(Changed, "see", idle, { targets })]);
     await shop.fireSql(changed({ id: 1, card: "4242-4242" }));
     await deliverPending(shop.outbox, { limit: 1 });
-    assert.match((await shop.outbox.storage.findDeliveries({}))[0]!.lastError!, /no bank for \[private\]/);
+    assert.match((await backendOf(shop.outbox.storage).findDeliveries({}))[0]!.lastError!, /no bank for \[private\]/);
   });
 
   it("withholds a payload that was encoded twice, since its private fields cannot be found", async () => {
@@ -291,14 +300,14 @@ describe("sqlIntake", () => {
     const kept = await shop.fireSql(`'pinged', '2', dedupe_key => 'once'`);
     await deliverPending(shop.outbox);
     await pruneEvents(shop.outbox);
-    assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ id }) => id), [kept]);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findEvents({})).map(({ id }) => id), [kept]);
   });
 
   it("refuses an event that has no key if one of its receivers is ordered, until it is requeued", async () => {
     await using shop = await openShop([receiver(event("noted"), "see", idle, { ordered: true })]);
     await shop.fireSql(`'noted', 'null'`);
     assert.deepEqual(await deliverPending(shop.outbox), { dead: 1 });
-    const [refused] = await shop.outbox.storage.findDeliveries({});
+    const [refused] = await backendOf(shop.outbox.storage).findDeliveries({});
     assert.match(refused!.lastError!, /receiver "see" is ordered.*pass key =>/);
     await requeueDead(shop.outbox);
     assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2 });
@@ -315,7 +324,9 @@ describe("sqlIntake", () => {
     // A drain runs a relay's search for orphans without its grace period.
     await drainOutbox(forgetful);
     assert.match(logs.everything, /events fired from SQL are waiting/);
-    assert.deepEqual((await shop.outbox.storage.findDeliveries({})).map(({ status }) => status), ["pending"]);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findDeliveries({})).map(({ status }) => status), [
+      "pending",
+    ]);
   });
 
   it("delivers a trigger's events once and in order when a relay is killed while accepting them", async () => {

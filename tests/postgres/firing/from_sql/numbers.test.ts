@@ -4,7 +4,6 @@ import { z } from "zod";
 import {
   backfill,
   deliverPending,
-  drainOutbox,
   erase,
   event,
   fire,
@@ -13,8 +12,10 @@ import {
   replayEvents,
   showEvent,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { assertFired, inProcessBroker } from "../../../../src/testing/mod.ts";
 import { openShop } from "./shop.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const ID = "1234567890123456789";
 const THIRD = "0.33333333333333333333";
@@ -113,7 +114,7 @@ describe("numbers that are fired from SQL", () => {
     await shop.fireSql(`'paid', to_jsonb((1 / 3.0)::text)`);
     assert.deepEqual(await drainOutbox(shop.outbox), { dead: 1, succeeded: 2 });
     assert.deepEqual(seen, [THIRD]);
-    assert.match((await shop.outbox.storage.findDeliveries({ eventId }))[0]!.lastError!, /send it as text/);
+    assert.match((await backendOf(shop.outbox.storage).findDeliveries({ eventId }))[0]!.lastError!, /send it as text/);
   });
 
   it("reach z.number() if they are floats or prices", async () => {
@@ -149,6 +150,6 @@ describe("numbers that are fired from SQL", () => {
     await using shop = await openShop([receiver(Paid, "see", () => {}, { targets })]);
     await shop.fireSql(`'paid', '{"card": ${ID}}'`);
     await deliverPending(shop.outbox, { limit: 1 });
-    assert.match((await shop.outbox.storage.findDeliveries({}))[0]!.lastError!, /no bank for \[private\]$/);
+    assert.match((await backendOf(shop.outbox.storage).findDeliveries({}))[0]!.lastError!, /no bank for \[private\]$/);
   });
 });

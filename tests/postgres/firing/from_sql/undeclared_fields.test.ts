@@ -4,6 +4,7 @@ import { z } from "zod";
 import { backfill, deliverPending, event, publish, receiver, replayEvents } from "../../../../mod.ts";
 import { drainOutbox, inProcessBroker } from "../../../../src/testing/mod.ts";
 import { openShop } from "./shop.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const format = "cloudevents-binary";
 const sentTo = ({ published }: ReturnType<typeof inProcessBroker>) =>
@@ -30,7 +31,9 @@ describe("undeclared fields from SQL", () => {
     assert.deepEqual(await drainOutbox(shop.outbox), { succeeded: 3 });
     assert.deepEqual(sentTo(broker), [`{${declared}}`]);
     assert.deepEqual(seen, [{ id: "1152921504606847000", share: "84.0336134453781513", price: 1.1 }]);
-    assert.deepEqual((await shop.outbox.storage.findEvents({})).map(({ payload }) => payload), [`{${declared}} `]);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findEvents({})).map(({ payload }) => payload), [
+      `{${declared}} `,
+    ]);
   });
 
   it("are those that the upgrade does not hand to the schema, for an older version", async () => {
@@ -83,7 +86,7 @@ describe("undeclared fields from SQL", () => {
     await using shop = await openShop([publish(broker, Unclear)]);
     const id = await shop.fireSql(`'created', '{"id": 1, "hash": "secret"}'`);
     assert.deepEqual(await drainOutbox(shop.outbox), { dead: 1 });
-    const [refused] = await shop.outbox.storage.findDeliveries({});
+    const [refused] = await backendOf(shop.outbox.storage).findDeliveries({});
     assert.match(refused!.lastError!, /may have undeclared fields.*: hash; leave them out/);
     await replayEvents(shop.outbox, [id]);
     assert.deepEqual(await deliverPending(shop.outbox), { failed: 1 });

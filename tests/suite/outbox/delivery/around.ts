@@ -8,7 +8,6 @@ import {
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   event,
   fire,
   LeaseLost,
@@ -20,6 +19,7 @@ import {
   RetryAfter,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";

@@ -3,14 +3,14 @@ import {
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   NotYet,
   type ReceiverOptions,
   RetryAfter,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import type { FencedSettlement } from "../../../../src/storage/contract/settlement.ts";
-import type { ClaimRequest } from "../../../../src/storage/contract/storage.ts";
+import type { ClaimRequest } from "../../../../src/storage/contract/backend.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, drawn } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { z } from "zod";
 import {
   anyEvent,
-  assertFired,
   checkOutbox,
   deliverPending,
   type DeliveryCounts,
-  drainOutbox,
   event,
   type Outbox,
   publish,
   receiver,
   requeueDead,
 } from "../../../../mod.ts";
+import { assertFired } from "../../../../src/testing/assert_fired.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import type { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { inProcessBroker } from "../../../../src/testing/mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";

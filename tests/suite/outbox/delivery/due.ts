@@ -4,12 +4,12 @@ import {
   deliverOne,
   deliverPending,
   type DeliveryContext,
-  drainOutbox,
   type DueFunction,
   event,
   outboxHealth,
   receiver,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";

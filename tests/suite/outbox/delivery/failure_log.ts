@@ -4,7 +4,6 @@ import {
   consumer,
   deliverOne,
   deliverPending,
-  drainOutbox,
   event,
   handle,
   NotYet,
@@ -14,6 +13,7 @@ import {
   ReceiverTimeout,
   RetryAfter,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 

@@ -11,7 +11,7 @@ import {
   settled,
   type TaskMessage,
 } from "../../../../mod.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
@@ -19,7 +19,7 @@ import { failing, onOrder, order } from "../samples.ts";
 const Counted = event<number>("counted", { key: () => "one" });
 
 /** An outbox that keeps no successes. */
-function forgetful(given: Given, receivers: readonly Receiver[], storage: Storage = given.storage): Outbox {
+function forgetful(given: Given, receivers: readonly Receiver[], storage: Backend = given.storage): Outbox {
   return given.outbox(receivers, { storage, settings: { keepSettled: false } });
 }
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { deliverPending, drainOutbox, type ReceiverOptions, runRelay } from "../../../../mod.ts";
+import { deliverPending, type ReceiverOptions, runRelay } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deliverPending, fire, LeaseLost, type Outbox } from "../../../../mod.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, type RelayClock } from "../clocked.ts";
@@ -72,7 +72,7 @@ export const leaseCases: Cases = {
   ) => {
     using clock = new StoppedClock();
     const isAhead: boolean[] = [];
-    const acknowledge: Storage["acknowledge"] = (fence, limits, within) => {
+    const acknowledge: Backend["acknowledge"] = (fence, limits, within) => {
       isAhead.push(limits.success !== undefined);
       return given.storage.acknowledge(fence, limits, within);
     };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { fire } from "../../../../mod.ts";
 import type { Instant } from "../../../../src/util/instant.ts";
-import type { ClaimRequest } from "../../../../src/storage/contract/storage.ts";
+import type { ClaimRequest } from "../../../../src/storage/contract/backend.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";

@@ -8,7 +8,7 @@ import {
   type ReceiverOptions,
 } from "../../../../mod.ts";
 import { TAKEOVER_DELAY_MS } from "../../../../src/storage/connection/deadline.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { realTimers } from "../../../../src/util/clock.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { billing, comeDue, inbox, lapse } from "../../consuming/given.ts";
@@ -47,12 +47,12 @@ function keepsFailure(
     let rollingBack: Promise<void> | undefined;
     const claim = async () =>
       options.ordered ? (await storage.claimOrdered({ ...REQUEST, window: 10 })).rows : await storage.claim(REQUEST);
-    const settle: Storage["settle"] = async (settlements) => {
+    const settle: Backend["settle"] = async (settlements) => {
       await rollingBack;
       finishClaim ??= await startClaim(claim);
       return await storage.settle(settlements);
     };
-    const acknowledge: Storage["acknowledge"] = async (fence, limits) => {
+    const acknowledge: Backend["acknowledge"] = async (fence, limits) => {
       const held = (await storage.acknowledge(fence, limits))!;
       return {
         tx: held.tx,
@@ -65,7 +65,7 @@ function keepsFailure(
         },
       };
     };
-    const acknowledgeAll: Storage["acknowledgeAll"] = async (fences, limits) => {
+    const acknowledgeAll: Backend["acknowledgeAll"] = async (fences, limits) => {
       const held = (await storage.acknowledgeAll(fences, limits))!;
       return {
         tx: held.tx,
@@ -78,7 +78,7 @@ function keepsFailure(
       };
     };
     // A renewal could happen to close the gap.
-    const renew: Storage["renew"] = (renewals) => Promise.resolve(new Set(renewals.map(({ fence }) => fence.id)));
+    const renew: Backend["renew"] = (renewals) => Promise.resolve(new Set(renewals.map(({ fence }) => fence.id)));
     let reports = 0;
     const handler = async (_: unknown, ctx: Pick<DeliveryContext, "transaction">) => {
       const { client } = await ctx.transaction();

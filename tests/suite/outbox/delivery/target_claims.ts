@@ -4,7 +4,6 @@ import {
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   listPauses,
   pause,
   replayEvents,
@@ -15,6 +14,7 @@ import {
   type Storage,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { MAX_CANDIDATES } from "../../../../src/delivery/fetcher/target_set.ts";
 import { summarizeReceivers } from "../../../../src/operations/summaries/receivers.ts";

@@ -8,7 +8,6 @@ import {
   deliverPending,
   deliverTask,
   type DeliveryFailure,
-  drainOutbox,
   event,
   fire,
   NotYet,
@@ -22,10 +21,10 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { ManualClock } from "../../../../src/testing/manual_clock.ts";
-import { completeStorage } from "../../../../src/storage/contract/backend.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
 import { clocked } from "../clocked.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
@@ -80,7 +79,7 @@ class Backlog {
     this.#receivers = [onOrder("mail", run, task({ lease: { minutes: 1 }, ...options }))];
   }
 
-  outbox(storage: Storage = this.#given.storage): Outbox {
+  outbox(storage: Backend = this.#given.storage): Outbox {
     const enqueue = (message: TaskMessage) => (this.enqueued++, Promise.resolve(void this.waiting.push(message)));
     return buildOutbox({ storage, receivers: this.#receivers, tasks: { enqueue } }, this.clock);
   }
@@ -272,7 +271,7 @@ export const taskSiteCases: Cases = {
     // Renewals come every third of the lease, from a timer or with a commit.
     for (const _ of upTo(6)) {
       clock.advance({ milliseconds: 50 });
-      await storage.transaction((tx) => given.note(tx.client, "a commit"));
+      await backendOf(storage).transaction((tx) => given.note(tx.client, "a commit"));
       await takeTime(50);
     }
     assert.equal((await given.row("mail")).leasedUntil, leasedUntil);
@@ -452,11 +451,11 @@ export const taskSiteCases: Cases = {
 
   "a worker that cannot record the queue's position runs its tasks, and warns once": async (given) => {
     const backlog = new Backlog(given);
-    const { applications } = completeStorage(given.storage);
+    const { applications } = backendOf(given.storage);
     const declare: typeof applications.declare = (app, rows, now) =>
       rows[0]?.kind === "task queue position" ? Promise.reject(new RangeError()) : applications.declare(app, rows, now);
     const changes = { applications: { ...applications, declare } };
-    const worker = backlog.outbox(given.changed(changes as Partial<Storage>));
+    const worker = backlog.outbox(given.changed(changes as Partial<Backend>));
     await backlog.pass(2);
     for (const message of backlog.waiting) {
       backlog.clock.advance({ minutes: 1 });
@@ -519,7 +518,7 @@ export const taskSiteCases: Cases = {
       if (++ran === 1) throw new NotYet(new Date(clock.date.getTime() + 3_600_000));
       if (ran > 2) return;
       const endingBy = clock.now() + 3_600_000_000n;
-      assert.deepEqual(await completeStorage(given.storage).waits.queuedTasks("mail", { endingBy, limit: 1 }), []);
+      assert.deepEqual(await backendOf(given.storage).waits.queuedTasks("mail", { endingBy, limit: 1 }), []);
       const { availableAt, leasedUntil } = await given.row();
       results.push(availableAt === leasedUntil, await deliverTask(outbox, queue.messages[0]!));
     };
@@ -552,8 +551,8 @@ export const taskSiteCases: Cases = {
     );
     const queue = new Queue();
     // Like a relay of 0.9.0, it extends no leases.
-    const waits = { ...completeStorage(given.storage).waits, queuedTasks: () => Promise.resolve([]) };
-    const relay = given.outbox([mail], { tasks: queue, storage: given.changed({ waits } as Partial<Storage>) });
+    const waits = { ...backendOf(given.storage).waits, queuedTasks: () => Promise.resolve([]) };
+    const relay = given.outbox([mail], { tasks: queue, storage: given.changed({ waits } as Partial<Backend>) });
     const storage = given.changed({
       findDeliveries: async (...query) => {
         const rows = await given.storage.findDeliveries(...query);
@@ -1001,7 +1000,7 @@ export const taskSiteCases: Cases = {
   "a brief lock during a renewal costs neither a task nor a running delivery its claim": async (given) => {
     const { storage, database } = given;
     let renewals = 0;
-    const renew: Storage["renew"] = (...args) => {
+    const renew: Backend["renew"] = (...args) => {
       if (++renewals > 1 || given.oneWriter) return storage.renew(...args);
       // Another relay's claim locks rows like this before it sees that they are taken.
       return storage.transaction(async ({ client }) => {

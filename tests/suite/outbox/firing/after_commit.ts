@@ -4,6 +4,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import type { Cases } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { keepAliveCases } from "./keep_alive.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 export const afterCommitCases: Cases = {
   ...keepAliveCases,
@@ -39,7 +40,7 @@ export const afterCommitCases: Cases = {
     assert.deepEqual(ran, []);
     let closed = false;
     const closing = outbox.close().then(() => closed = true);
-    await outbox.storage.findEvents({}); // time enough for a close that does not wait
+    await backendOf(outbox.storage).findEvents({}); // time enough for a close that does not wait
     assert.equal(closed, false);
     gate.resolve();
     await closing;

@@ -5,13 +5,13 @@ import {
   attributed,
   deliverPending,
   type DeliveryContext,
-  drainOutbox,
   fire,
   receiver,
   type ReceiverOptions,
   replayEvents,
   type TargetsFunction,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 

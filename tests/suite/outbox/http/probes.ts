@@ -4,7 +4,7 @@ import { ManualTimeout } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
-import type { MissingRight } from "../../../../src/storage/contract/operations.ts";
+import type { MissingPrivilege } from "../../../../src/storage/contract/operations.ts";
 import { MigrationsDiffer, runRelay } from "../../../../mod.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, rejection } from "../given.ts";
@@ -157,12 +157,12 @@ export const probeCases: Cases = {
   },
 
   "missing privileges make a relay unready but not a process that only fires": aboutTime(async (given) => {
-    const missing: MissingRight[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
+    const missing: MissingPrivilege[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
     let asked = 0;
     let lacks = true;
     const operations = new Proxy(given.storage.operations, {
       get: (target, verb) => {
-        if (verb === "missingRights") return () => Promise.resolve(++asked > 0 && lacks ? missing : []);
+        if (verb === "missingPrivileges") return () => Promise.resolve(++asked > 0 && lacks ? missing : []);
         const value: unknown = Reflect.get(target, verb, target);
         return typeof value === "function" ? value.bind(target) : value;
       },

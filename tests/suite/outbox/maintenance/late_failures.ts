@@ -3,7 +3,6 @@ import {
   cancelDeliveries,
   deliverPending,
   dismissDeliveries,
-  drainOutbox,
   type Duration,
   erase,
   event,
@@ -13,6 +12,7 @@ import {
   type Retention,
   type Settings,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 

@@ -4,12 +4,12 @@ import {
   deliverPending,
   deliverTask,
   dismissDeliveries,
-  drainOutbox,
   event,
   type Outbox,
   receiver,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { aboutTime } from "../timing.ts";

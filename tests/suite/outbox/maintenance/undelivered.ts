@@ -3,7 +3,6 @@ import {
   type CreateOutboxOptions,
   deliverPending,
   dismissDeliveries,
-  drainOutbox,
   event,
   type Outbox,
   PermanentFailure,
@@ -13,6 +12,7 @@ import {
   receiver,
   requeueDead,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { RECHECKED_PAGES } from "../../../../src/operations/remove/prune_cursors.ts";
 import type { PruneRequest } from "../../../../src/storage/contract/operations.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
@@ -108,7 +108,7 @@ export const undeliveredCases: Cases = {
       const { operations } = given.storage;
       const pruneOne = async (request: PruneRequest, now?: bigint) => {
         const batch = await operations.prune({ ...request, maxEvents: 1 }, now);
-        if (request.arm === "ordinary") pages.push(batch.events);
+        if (request.rule === "ordinary") pages.push(batch.events);
         return batch;
       };
       const storage = given.changed({ operations: { ...operations, prune: pruneOne } });

@@ -11,7 +11,7 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { checkWithNotes } from "../../../../src/operations/checks/check.ts";
-import { type Backend, completeStorage } from "../../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
@@ -113,7 +113,7 @@ export const checkCases: Cases = {
     await given.fire(outbox, order());
     const [held] = await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 60_000 }], limit: 1 });
     const acknowledgement = await given.storage.acknowledge(held!.fence, { timeoutMs: 600_000 });
-    const { heartbeats } = completeStorage(given.storage);
+    const { heartbeats } = backendOf(given.storage);
     const report = {
       kind: "relay",
       receivers: ["stock"],
@@ -285,7 +285,9 @@ export const checkCases: Cases = {
 
   "tests notifications only when wakes are enabled": async (given) => {
     let tried = 0;
-    const operations = changed(given.storage.operations, { hears: () => Promise.resolve(++tried === 0) });
+    const operations = changed(given.storage.operations, {
+      receivesNotifications: () => Promise.resolve(++tried === 0),
+    });
     const storage = given.changed({ operations });
     assert.deepEqual(await found(given.outbox([], { storage, settings: { wake: "poll" } })), []);
     assert.equal(tried, 0);

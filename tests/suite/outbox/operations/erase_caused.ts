@@ -10,8 +10,8 @@ import {
   receiveMessage,
   receiver,
   type Storage,
-  type StorageErasure,
 } from "../../../../mod.ts";
+import type { StorageErasure } from "../../../../src/storage/contract/erasure.ts";
 import { inboxUpkeepOf } from "../../../../src/consuming/maintenance.ts";
 import { boundConsumerOf } from "../../../../src/consuming/consumer.ts";
 import { BATCH_ROWS } from "../../../../src/operations/shared/filters.ts";

@@ -14,7 +14,7 @@ import {
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
-import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
@@ -27,7 +27,7 @@ const Settled = event<null>("orders.settled", { retention: "settled" });
 const Kept = event<null>("orders.kept", { retention: { days: 365 } });
 
 /** The storage, with its prune watched or replaced. */
-function pruning(given: Given, prune: (...args: Parameters<StorageOperations["prune"]>) => unknown): Storage {
+function pruning(given: Given, prune: (...args: Parameters<StorageOperations["prune"]>) => unknown): Backend {
   const operations = new Proxy(given.storage.operations, {
     get: (target, verb) => {
       if (verb === "prune") return prune;
@@ -267,7 +267,7 @@ export const sweepCases: Cases = {
     const sweeps: number[] = [];
     let batches = 0;
     const storage = pruning(given, async (request, now) => {
-      if (request.arm === "succeeded") sweeps.push(Math.round((clock.monotonic() - start) / 1000));
+      if (request.rule === "succeeded") sweeps.push(Math.round((clock.monotonic() - start) / 1000));
       return await given.storage.operations.prune(request, now).finally(() => batches++);
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage, settings: { poll: { seconds: 30 } } });

@@ -12,7 +12,7 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { ERASURE_STEPS, EXPIRY_STEPS, firstRetainedId } from "../../../../src/operations/remove/cleanup_plan.ts";
-import { completeStorage } from "../../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 import type { CleanupStep } from "../../../../src/storage/contract/cleanup.ts";
 import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { targetKey } from "../../../../src/storage/contract/keys.ts";
@@ -32,7 +32,7 @@ function dies(): never {
 /** Searches all steps, with the default retention. */
 export function stepsWithWork({ storage }: Pick<Given, "storage">, at?: Date): Promise<readonly CleanupStep[]> {
   const now = at && BigInt(at.getTime()) * 1000n;
-  return completeStorage(storage).stepsWithWork({
+  return backendOf(storage).stepsWithWork({
     steps: [...ERASURE_STEPS, ...EXPIRY_STEPS, "cancelStranded"],
     retentionMs: RETENTION_MS,
     firstRetainedId: firstRetainedId(RETENTION_MS, now),
@@ -137,14 +137,14 @@ export const pruneStepCases: Cases = {
   })),
 
   "an idle target's limit record is deleted alone": async (given) => {
-    const { limits } = completeStorage(given.storage);
+    const { limits } = backendOf(given.storage);
     await limits.compareAndSetAll([{ receiverKey: "idle", version: 0, holders: [], starts: [] }]);
     await pruneOnly("pruneTargets", given, given.outbox([]));
     assert.equal((await limits.read(["idle"]))[0]!.version, 0);
   },
 
   "a target's ended pause is deleted alone": async (given) => {
-    const { pauses } = completeStorage(given.storage);
+    const { pauses } = backendOf(given.storage);
     await pauses.compareAndSet({
       scope: "receiver",
       name: targetKey("hooks", "a"),
@@ -210,8 +210,8 @@ export const pruneStepCases: Cases = {
 
   "a wrapper's own steps always run": async (given) => {
     const calls: string[] = [];
-    const prune: StorageOperations["prune"] = ({ arm }) => {
-      calls.push(arm);
+    const prune: StorageOperations["prune"] = ({ rule }) => {
+      calls.push(rule);
       return Promise.resolve({ ...NOTHING, next: null });
     };
     const pruneCancellations = () => Promise.resolve(void calls.push("cancellations"));

@@ -3,7 +3,6 @@ import { z } from "zod";
 import {
   anyEvent,
   deliverPending,
-  drainOutbox,
   event,
   fire,
   type Outbox,
@@ -13,6 +12,7 @@ import {
   receiver,
   replayEvents,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 import { takeTime } from "../../../support/wait_for.ts";

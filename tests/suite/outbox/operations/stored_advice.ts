@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import {
   deliverPending,
   dismissDeliveries,
-  drainOutbox,
   event,
   publish,
   type Receiver,
@@ -11,6 +10,7 @@ import {
   replayEvents,
   requeueDead,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 

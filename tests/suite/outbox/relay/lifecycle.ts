@@ -9,7 +9,17 @@ import { aboutTime } from "../timing.ts";
 const Keyed = event<{ orderId: number }>("orders.keyed", { key: ({ orderId }) => `order-${orderId}` });
 
 /** The storage methods that a relay calls. */
-const VERBS = ["claim", "settle", "renew", "nextDue", "strangers", "announce", "releaseUnknown", "wake", "health"];
+const VERBS = [
+  "claim",
+  "settle",
+  "renew",
+  "nextDue",
+  "unlistedReceivers",
+  "announce",
+  "releaseUnknown",
+  "wake",
+  "health",
+];
 
 /** A storage that records how many rows each claim took. The relay may release them before a test can look. */
 function recordingClaims(given: Given) {

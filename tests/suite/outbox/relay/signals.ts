@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { assertFired, fire, fireAll, outboxHealth } from "../../../../mod.ts";
+import { fire, fireAll, outboxHealth } from "../../../../mod.ts";
+import { assertFired } from "../../../../src/testing/assert_fired.ts";
 import { type Cases, rejection } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
 

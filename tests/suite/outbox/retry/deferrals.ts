@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import {
   deliverPending,
   type DeliveryFailure,
-  drainOutbox,
   type Duration,
   NotYet,
   type ReceiverOptions,
@@ -10,6 +9,7 @@ import {
   requeueDead,
   RetryAfter,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { clocked, drawn } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";

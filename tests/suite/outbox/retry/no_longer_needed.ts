@@ -4,7 +4,6 @@ import {
   deliverOne,
   deliverPending,
   deliverTask,
-  drainOutbox,
   erase,
   event,
   failedDeliveries,
@@ -16,6 +15,7 @@ import {
   showEvent,
   type TaskMessage,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 

@@ -3,11 +3,11 @@ import {
   deliverOne,
   deliverPending,
   type DeliveryContext,
-  drainOutbox,
   NotYet,
   type Receiver,
   type ReceiverOptions,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { clocked } from "../clocked.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later, upTo } from "../given.ts";

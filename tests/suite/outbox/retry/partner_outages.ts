@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import {
   checkOutbox,
   deliverPending,
-  drainOutbox,
   event,
   NoLongerNeeded,
   PermanentFailure,
@@ -10,6 +9,7 @@ import {
   type ReceiverOptions,
   RetryAfter,
 } from "../../../../mod.ts";
+import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime, each } from "../timing.ts";

@@ -1,8 +1,9 @@
 // The sample application. After a bulk change's first batch, it blocks until the file at RESUME_FILE exists.
 import { existsSync } from "node:fs";
 import process from "node:process";
-import type { Outbox, Storage } from "../../../../mod.ts";
+import type { Outbox } from "../../../../mod.ts";
 import bind from "./function.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 
 const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
@@ -14,7 +15,7 @@ function pause<R>(result: R): R {
   return result;
 }
 
-export default function outbox(storage: Storage): Outbox {
+export default function outbox(storage: Backend): Outbox {
   const { operations } = storage;
   const [cancel, reopen] = [operations.cancel.bind(operations), storage.reopen.bind(storage)];
   operations.cancel = (...args) => cancel(...args).then(pause);

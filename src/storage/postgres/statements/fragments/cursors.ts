@@ -5,7 +5,7 @@
  * A late commit or an expired lease can leave a claimable row behind a cursor. The relay looks for those separately,
  * with `firstDue`, and moves its cursors back.
  */
-import type { Position } from "../../../contract/storage.ts";
+import type { Position } from "../../../contract/backend.ts";
 import { stamp } from "../../timestamps.ts";
 import * as parameter from "../parameter.ts";
 

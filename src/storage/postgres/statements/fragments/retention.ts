@@ -1,5 +1,5 @@
 /** The conditions that decide whether an event may be pruned. `event` is the alias of a row of the events table. */
-import type { PruneArm } from "../../../contract/operations.ts";
+import type { PruneRule } from "../../../contract/operations.ts";
 import { ERASURE_MARKS } from "../../../contract/erased.ts";
 import { ROUTER_KEY } from "../../../contract/routing.ts";
 import { REPAIR_SECONDS } from "../../../sql/prune.ts";
@@ -72,7 +72,7 @@ function smallestUuidAt(time: string): string {
 }
 
 /** Whether an event's deliveries allow a retention rule to delete it. Does not check the event's age. */
-export function isPrunable(owed: string, rule: PruneArm, eventId: string, settings: PruneSql): string {
+export function isPrunable(owed: string, rule: PruneRule, eventId: string, settings: PruneSql): string {
   if (rule === "succeeded") return hasOnlySuccesses(owed, eventId);
   const isSettled = `${hasNothingOwed(owed, eventId, rule === "settled" ? undefined : settings.awaitedEvents)}
     and not ${blocksKey(owed, eventId, settings.blockingReceivers)}`;

@@ -2,7 +2,7 @@
  * Tells which storages share a connection pool. Their receivers must also share one limit on open transactions, or
  * together they could take every connection and leave none for claims. Their nested transactions can exhaust it too.
  */
-import type { Capabilities, Storage, StorageTransaction } from "../contract/storage.ts";
+import type { StorageTransaction } from "./transaction.ts";
 
 /** Where a storage's transactions get their connections. */
 export interface TransactionPool {
@@ -24,39 +24,7 @@ export interface NestedSession {
   cancelWait?(outer: StorageTransaction): Promise<void>;
 }
 
-/**
- * Keyed by the `capabilities` object, so that a wrapper around a storage is found too. A wrapper forwards that object
- * unless it sets limits of its own.
- */
-const pools = new WeakMap<Capabilities, TransactionPool>();
-
-/** Records the pool of the storage with these capabilities. */
-export function registerPool(capabilities: Capabilities, pool: TransactionPool): void {
-  pools.set(capabilities, pool);
-}
-
 /** An object that is the same for all storages whose transactions compete for the same connections. */
-export function poolOf(storage: Storage): object {
-  return pools.get(storage.capabilities)?.identity ?? storage;
-}
-
-/** See {@linkcode TransactionPool.isExhaustedBy}. False for a storage whose pool is unknown. */
-export async function isPoolExhaustedBy(
-  storage: Storage,
-  transactions: readonly StorageTransaction[],
-): Promise<boolean> {
-  return await pools.get(storage.capabilities)?.isExhaustedBy(transactions) ?? false;
-}
-
-/** See {@linkcode TransactionPool.mayBeFilledBy}. */
-export function mayFillPool(storage: Storage, joined: StorageTransaction): boolean {
-  return pools.get(storage.capabilities)?.mayBeFilledBy?.(joined) ?? false;
-}
-
-/** See {@linkcode TransactionPool.nestedSession}. Undefined for a storage whose pool is unknown. */
-export async function nestedSessionOf(
-  storage: Storage,
-  nested: StorageTransaction,
-): Promise<NestedSession | undefined> {
-  return await pools.get(storage.capabilities)?.nestedSession(nested);
+export function poolOf(storage: { readonly pool?: TransactionPool }): object {
+  return storage.pool?.identity ?? storage;
 }
