@@ -36,7 +36,7 @@ const NODE_TESTS: readonly string[] = ["mysql/storage/transactions"].map(testFil
 const LIBRARY_TESTS: readonly string[] = [
   "core/dashboard/access",
   "core/cli/any_arguments",
-  "core/declaration/imperative",
+  "core/util/console_log",
   "core/telemetry/opentelemetry",
   "brokers/kafka/topic",
   "clusters/kafka/platformatic",

@@ -1,4 +1,3 @@
-import { warnAboutCommandName } from "./imperative.ts";
 import type { Json, JsonOf } from "./json.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireName } from "../util/validation.ts";
 import { type Retention, type StoredRetention, storedRetention } from "./retention.ts";
@@ -39,8 +38,8 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
    */
   readonly upgrade?: (payload: Json, fromVersion: number) => unknown;
   /**
-   * Silences the warning for a name or topic that reads as a command (`send_email`) rather than a fact
-   * (`order.placed`). Default false.
+   * Records in the catalogue that the name is meant as a command (`send_email`) rather than a fact (`order.placed`).
+   * Default false.
    */
   readonly imperative?: boolean;
 }
@@ -184,7 +183,6 @@ export function event(
     }),
   );
   declared.add(recordOrigin(complete));
-  warnIfImperative(complete as unknown as AnyEventDefinition);
   return complete as unknown as EventDefinition<unknown, never>;
 }
 
@@ -195,11 +193,6 @@ function privatePaths(what: string, paths: readonly string[] = []): readonly str
   throw new TypeError(
     `Cannot declare ${what}: private must be a list of paths such as "card.number" or "lines[].name"`,
   );
-}
-
-/** Warns once if the event is named like a command and does not set `imperative`. */
-export function warnIfImperative(event: AnyEventDefinition): void {
-  if (!event.imperative) warnAboutCommandName(event.name, event.topic);
 }
 
 /** Whether a value was made by {@linkcode event}. */

@@ -1,4 +1,4 @@
-import { type AnyEventDefinition, isEvent, warnIfImperative } from "./event.ts";
+import { type AnyEventDefinition, isEvent } from "./event.ts";
 import { eventsNamedBy, isReceiver, listensTo, listensToAll, type Receiver } from "./receiver.ts";
 import { otherCopyHint } from "../util/copies.ts";
 
@@ -79,9 +79,6 @@ export function buildRegistry(
     receivers.set(receiver.key, receiver);
     for (const event of eventsNamedBy(receiver)) addEvent(events, event);
   }
-
-  // Declarations are made while modules load, often before the application has set up its logging.
-  for (const event of events.values()) warnIfImperative(event);
 
   const listening = (name: string) =>
     [...receivers.values()].filter((receiver) => listensTo(receiver, events.get(name)!));

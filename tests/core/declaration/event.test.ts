@@ -74,6 +74,11 @@ describe("event", () => {
     });
   }
 
+  it("takes imperative as a flag", () => {
+    assert.equal(event("send_receipt", { imperative: true }).imperative, true);
+    assert.throws(() => event("send_receipt", { imperative: 1 as never }), /imperative must be true or false, got/);
+  });
+
   it("takes an upgrade with fewer, default or rest parameters", () => {
     for (const upgrade of [() => ({}), (payload: unknown) => payload, (...all: unknown[]) => all[0]]) {
       assert.equal(declare("x", { upgrade }).upgrade, upgrade);
