@@ -3,14 +3,31 @@ import { isPromise } from "../../util/realm.ts";
 import { applyUpgrade } from "../codec.ts";
 import type { AnyEventDefinition } from "../event.ts";
 import type { Json } from "../json.ts";
-import { copyOf, differences, type Path, pathOfIssue, removePaths, replaced, valueAt } from "../payload_paths.ts";
+import {
+  copyOf,
+  differences,
+  isContainer,
+  keysOf,
+  type Path,
+  pathOfIssue,
+  removePaths,
+  replaced,
+  valueAt,
+} from "../payload_paths.ts";
 import type { SchemaIssue, SchemaResult } from "../schema.ts";
 import { validate } from "../validate.ts";
-import { excerptOf, MAX_FIELDS } from "./excerpt.ts";
 import type { Part } from "./unmatched_parts.ts";
 import { visibleForm } from "./visible_form.ts";
 
 type Result = SchemaResult<unknown>;
+
+/** A larger object is probably a record. */
+const MAX_FIELDS = 100;
+/** A longer list is probably not a tuple. */
+const MAX_ELEMENTS = 8;
+
+/** Listing a large container's keys for every excerpt would take quadratic time. */
+const knownKeys = new WeakMap<object, PropertyKey[]>();
 
 const idOf = (path: Path): string => JSON.stringify(path);
 
@@ -124,6 +141,24 @@ export class SchemaTrials {
       return JSON.stringify([path, isResized]);
     });
   }
+}
+
+/** Copies a payload, in which a long list or a record keeps only its ends and the path. Returns the path in that copy. */
+function excerptOf(value: unknown, [next, ...rest]: Path): Part {
+  if (!isContainer(value)) return { value, path: [] };
+  if (!knownKeys.has(value)) knownKeys.set(value, keysOf(value));
+  const isList = Array.isArray(value);
+  let keys = knownKeys.get(value)!;
+  if (keys.length > (isList ? MAX_ELEMENTS : MAX_FIELDS)) {
+    keys = [...new Set([keys[0]!, next ?? keys[0]!, keys.at(-1)!])];
+  }
+  const parts = keys.map((key) => excerptOf(value[key as string], key === next ? rest : []));
+  const index = keys.indexOf(next!);
+  const values = parts.map((part) => part.value);
+  return {
+    value: isList ? values : Object.fromEntries(keys.map((key, at) => [key, values[at]])),
+    path: index < 0 ? [] : [isList ? index : next!, ...parts[index]!.path],
+  };
 }
 
 /** An excerpt may be invalid, as when a total no longer fits its lines, so failures are compared too. */
