@@ -3,7 +3,6 @@ import type { Core } from "../core.ts";
 import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
-import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { bypassThrottle } from "../util/console_log.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -83,9 +82,8 @@ class MissedEventWatch {
       await search.save();
       this.#isUnfinished = search.unsearchedSince !== undefined;
     } catch (error) {
-      // A missing privilege lasts, and is no fault in a role that was made for an earlier release.
-      this.#isUnfinished = rejectionScope(error) === undefined;
-      const isUnexpected = this.#isUnfinished && !(error instanceof DatabaseUnreachable) && !signal.aborted;
+      this.#isUnfinished = true;
+      const isUnexpected = !(error instanceof DatabaseUnreachable) && !signal.aborted;
       const report = (level: "warn" | "debug"): void =>
         log[level]("could not look for missed events ({error}); trying again later", { error: errorType(error) });
       if (!isUnexpected || !warnOnce(this.#core, "search failed", null, () => report("warn"))) report("debug");
@@ -100,14 +98,14 @@ class MissedEventWatch {
     const previous = this.#logged;
     this.#logged = new Map();
     for (const gap of gaps) {
-      const { above, listing: { name, eventName: event, above: backfilledTo } } = gap;
-      const { receiverKey: receiver, what, advice, command, isPreview } = reportOf(gap, this.#core);
+      const { above, listing: { name, eventName: event, doubt, above: backfilledTo } } = gap;
+      const { receiverKey: receiver, what, advice, command } = reportOf(gap);
       this.#logged.set(name, { above, backfilledTo, advice });
       const logged = previous.get(name);
       if (logged?.advice === advice && logged.above <= above && logged.backfilledTo >= backfilledTo) continue;
       const template = "receiver {receiver} {what}. {advice} `{command}`" +
-        (isPreview ? ". For the final range, run `{check}`" : "");
-      const properties = { receiver, event, what, advice, command, ...isPreview && { check: owedCommand("check") } };
+        (doubt ? ". For the final range, run `{check}`" : "");
+      const properties = { receiver, event, what, advice, command, ...doubt && { check: owedCommand("check") } };
       bypassThrottle(() => log.warn(template, properties));
     }
   }

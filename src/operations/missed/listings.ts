@@ -45,10 +45,6 @@ export interface Listing extends ExpectedEvents {
   readonly doubts: readonly Doubt[];
   /** The first of them, which decides how the events are searched. */
   readonly doubt: Doubt | undefined;
-  /** The routes of its event. */
-  readonly routes: readonly DatedRoute[];
-  /** The keys of all receivers whose successes may have been deleted. */
-  readonly deleting: ReadonlySet<string>;
   /** Events up to this id are no longer reported. */
   readonly above: string;
   /** Events from this id on are not suspected. */
@@ -61,7 +57,7 @@ interface DatedProfile extends Profile {
 }
 
 /** A route, and when a process last declared it. */
-export interface DatedRoute extends StoredRoute {
+interface DatedRoute extends StoredRoute {
   readonly seenAtMs: number;
 }
 
@@ -107,8 +103,6 @@ export function listingsIn(records: readonly DeclarationRecord[], core: Core, no
       hasTargets: stored.hasTargets,
       doubts,
       doubt,
-      routes: routes.filter(({ eventName }) => eventName === stored.eventName),
-      deleting,
       above: backfill ? JSON.parse(backfill.definition).upTo : ALL_EVENTS.above,
       below: suspectedUntilMs === undefined ? ALL_EVENTS.below : lowestIdAt(suspectedUntilMs),
     };

@@ -10,7 +10,6 @@
 import type { Core } from "../../core.ts";
 import type { Declaration, DeclarationRecord } from "../../storage/contract/applications.ts";
 import type { EventRange } from "../../storage/contract/event_log.ts";
-import type { Recipient } from "../../storage/contract/missed_events.ts";
 import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
 import { realTimers } from "../../util/clock.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
@@ -33,8 +32,6 @@ interface Extent extends Pick<EventRange, "above" | "below"> {
   readonly count: number;
   /** Whether the count stopped before the end of the range. */
   readonly isPartial: boolean;
-  /** Who got those events instead. Undefined in a gap that release 0.7.0 has saved, until it is counted. */
-  readonly recipients?: readonly Recipient[] | undefined;
 }
 
 /** The events of one name that a receiver has missed. */
@@ -166,28 +163,22 @@ export class MissedEventSearch {
       below: higher(boundAfter(ids.at(-1)!), known?.below ?? ALL_EVENTS.above),
       count: ids.length,
       isPartial: true,
-      recipients: merged(known?.recipients, await this.#core.storage.missedEvents.otherRecipients(range, listing)),
     });
   }
 
   /** Counts a gap, and moves its start past the events that have been repaired. */
-  async #count(listing: Listing, { above, below, recipients: known }: Extent): Promise<void> {
+  async #count(listing: Listing, { above, below }: Extent): Promise<void> {
     const ids: string[] = [];
-    const found: Recipient[] = [];
     let windows = 0;
     const goesOn = (): boolean => this.#hasTime() && windows < COUNTED_WINDOWS;
     const reached = await this.#scan(above, below, goesOn, async (window) => {
       ids.push(...await this.#core.storage.missedEvents.find(window, listing));
-      if (ids.length === 0) return;
-      windows++;
-      found.push(...await this.#core.storage.missedEvents.otherRecipients(window, listing));
+      if (ids.length > 0) windows++;
     });
     const isPartial = reached < below;
     if (ids.length === 0 && !isPartial) return void this.#gaps.delete(listing);
     const start = ids[0] ? boundBefore(ids[0]) : reached;
-    // A partial count has read only the start of the gap.
-    const recipients = merged(isPartial ? known : [], found);
-    this.#gaps.set(listing, { above: start, below, count: ids.length, isPartial, recipients });
+    this.#gaps.set(listing, { above: start, below, count: ids.length, isPartial });
   }
 
   /** Reads a range by windows, and returns the id that it has reached. */
@@ -213,11 +204,6 @@ export class MissedEventSearch {
 /** A gap is dropped if its listing starts again, or if the evidence for it changes. */
 function keyOf({ name, listedAt, doubt }: Listing): string {
   return `${name} ${listedAt} ${doubt ?? "certain"}`;
-}
-
-function merged(known: readonly Recipient[] | undefined, found: readonly Recipient[]): Recipient[] {
-  const all = [...known ?? [], ...found];
-  return [...new Map(all.map((recipient) => [`${recipient.hasTargets} ${recipient.key}`, recipient])).values()];
 }
 
 /** A gap's bounds are whole milliseconds, which `backfill` can be given. */

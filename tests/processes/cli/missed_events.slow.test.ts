@@ -16,10 +16,9 @@ const MODULE = shellWord(app("releases"));
 
 for (
   const [before, after, says, emails] of [
-    ["without mail", "with mail", /^receiver "mail" missed 2 /, "1\n2\n"],
-    ["with mail", "renamed", /^receiver "receipt" may have missed 2 .* "mail" has deliveries/, "1\n2\n"],
-    ["renamed", "with mail", /^receiver "mail" may have missed 2 .* "receipt" has deliveries/, "1\n2\n"],
-    ["on commit", "with mail", /^receiver "mail" may have missed 2 .* "mail" as on-commit/, "1\n2\n"],
+    ["without mail", "with mail", /^receiver "mail" missed 2 /, ""],
+    ["with mail", "renamed", /^receiver "receipt" missed 2 /, "1\n2\n"],
+    ["on commit", "with mail", /^receiver "mail" missed 2 /, "1\n2\n"],
     ["without mail", "with targets", /^receiver "mail" may have missed 2 .* subscribed later/, ""],
   ] as const
 ) {
@@ -48,7 +47,7 @@ for (
     assert.deepEqual(others, []);
     assert.match(`${what}. ${hint}`, says);
 
-    // `--yes` answers the prompt that a terminal would show.
+    // With `--yes`, no prompt can stop a command that would repeat work.
     await shell(after, `${/`(owed backfill .*)`$/.exec(hint)![1]} --yes && owed ${MODULE} --once`);
     await shell(before, `owed ${MODULE} --once`);
     assert.deepEqual(readFileSync(sentFile, "utf8").split("\n").sort(), emails.split("\n").sort());

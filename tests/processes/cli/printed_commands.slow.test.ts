@@ -150,7 +150,7 @@ it("the logged command delivers the events that a receiver missed, and no earlie
   assert.equal((await given.shell(once)).stderr, "");
   const missed = await place();
   const { properties: { command } } = JSON.parse((await given.shell(once)).stderr);
-  assert.equal((await given.json(`${command} --yes --json`)).added, 1);
+  assert.equal((await given.json(`${command.replace(" --dry-run", "")} --yes --json`)).added, 1);
   assert.deepEqual((await outbox.storage.findDeliveries({})).map(({ eventId }) => eventId), [missed]);
   assert.doesNotMatch((await given.shell(once)).stderr, /owed backfill/);
 });

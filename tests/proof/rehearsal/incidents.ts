@@ -128,7 +128,7 @@ export const INCIDENTS: Readonly<Record<string, Incident>> = {
       await endure(3);
       await production.deploy();
 
-      const command = /owed backfill \S+ --receiver (\S+) --event (\S+) --since (\S+)`/;
+      const command = /owed backfill \S+ --receiver (\S+) --event (\S+) --since (\S+) --dry-run`/;
       const [, receiver, event, since] = command.exec(log.join("\n")) ?? assert.fail("No command was logged");
       await backfill(production.web.outbox, receiver!, { events: [event!], since: new Date(since!) });
       await until("the missed orders to arrive", () => oweLaterOrders().every(isDone));

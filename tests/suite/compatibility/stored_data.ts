@@ -363,7 +363,7 @@ export function describeStoredData(release: Release, backend: Backend): void {
         const [ticket] = (await listEvents(outbox, { name: "ticket.opened" })).events;
         const findings = await findingsOf(outbox, "R005", new Date(ticket!.occurredAt.getTime() + 60_000));
         assert.equal(findings.length, 1);
-        assert.match(findings[0]!, /on-commit.*--receiver controlled\.acknowledge .*--dry-run`/);
+        assert.match(findings[0]!, /--receiver controlled\.acknowledge .*--dry-run`/);
       });
     }
 

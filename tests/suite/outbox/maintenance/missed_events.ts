@@ -21,7 +21,7 @@ import { patientHealthApp } from "../../../support/health_app.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { type Case, type Cases, upTo } from "../given.ts";
 import { scrape } from "../http/metrics.ts";
-import { findings, follow, followWithoutDryRun, FORGETFUL, gaps, inShop, Placed, Viewed } from "./missed_shop.ts";
+import { findings, followWithoutDryRun, FORGETFUL, gaps, inShop, Placed, Viewed } from "./missed_shop.ts";
 
 const nothing = (): void => {};
 const mail = receiver(Placed, "mail", nothing);
@@ -44,7 +44,7 @@ export const missedEventCases: Cases = {
     assert.deepEqual([await gaps(worker), await gaps(oldWeb)], [["points missed 4"], []]);
     assert.equal((await findings(worker))[0]!.level, "info");
 
-    assert.equal(await follow(worker, shop.warnings[0]!), 4);
+    assert.equal(await followWithoutDryRun(worker, shop.warnings[0]!), 4);
     const rows = await given.storage.findDeliveries({ receiverKey: "points" });
     assert.deepEqual(rows.map(({ eventId }) => eventId).sort(), expected);
     assert.deepEqual(await gaps(worker), []);
@@ -128,7 +128,7 @@ export const missedEventCases: Cases = {
     assert.deepEqual(await gaps(worker), ["points missed 1"]);
     await shop.fire(shop.process([]), 1, { openForMs: 150_000 });
     await shop.pass(worker, { hours: 1 });
-    assert.equal(await follow(worker, shop.warnings.at(-1)!), 2);
+    assert.equal(await followWithoutDryRun(worker, shop.warnings.at(-1)!), 2);
   }),
 
   "suppressed, erased and partly pruned events are not missed": inShop(async (shop, { database }) => {

@@ -97,6 +97,6 @@ export async function follow(outbox: Outbox, text: string): Promise<number> {
 
 /** Runs the preview in a text for real, as an operator does who accepts its risks. */
 export function followWithoutDryRun(outbox: Outbox, text: string): Promise<number> {
-  assert.match(text, / --until \S+( --allow-repeats)? --dry-run`/);
+  assert.match(text, / --dry-run`/);
   return follow(outbox, text.replace(" --dry-run`", "`"));
 }
