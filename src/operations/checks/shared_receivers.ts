@@ -22,7 +22,7 @@ export function sharedReceiverFindings(
     const profiles = applications.filter(({ receivers }) => receivers.some((receiver) => receiver.key === key));
     const apps = [...new Set(profiles.map(({ app }) => `"${app}"`))];
     const hasOneName = apps.length === 1;
-    const isSameCode = arePartsOfOne(profiles, profiles);
+    const isSameCode = arePartsOfOne(profiles);
     if (profiles.length < 2 || hasOneName && isSameCode) return [];
     const who = hasOneName ? `several applications or releases named ${apps[0]}` : `the apps ${apps.join(" and ")}`;
     const mayBeOneApplication = hasOneName || isSameCode;

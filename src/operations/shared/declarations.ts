@@ -42,14 +42,14 @@ export interface StoredRoute {
   /** The durable receivers. */
   readonly receiverKeys: readonly string[];
   /**
-   * The receivers that do not simply get one delivery for each event, and why. Omitted if there are none, and always by
-   * release 0.7.0.
+   * The receivers that do not simply get one delivery for each event, and why. Omitted if there are none. During a
+   * rolling upgrade, a relay of 0.9.0 needs them to see that the backfill that it prints would repeat work.
    */
   readonly variants?: readonly RouteVariant[] | undefined;
 }
 
 /** A receiver that runs without a delivery, or whose `targets` decide its deliveries. */
-export interface RouteVariant {
+interface RouteVariant {
   readonly key: string;
   readonly mode: "inline" | "on-commit" | "targets";
 }
@@ -107,37 +107,17 @@ export function profileOf({ registry, settings, isRetentionSet }: Declarant): Pr
   };
 }
 
-/** Whether one of `candidates` does all that these profiles do, so that they may be parts of one application. */
-export function arePartsOfOne(parts: readonly Profile[], candidates: readonly Profile[]): boolean {
-  return candidates.some((whole) => parts.every((part) => isPartOf(part, whole)));
-}
-
-/** Whether all that `part` does is in `whole`, as for a worker with some of an application's receivers. */
-export function isPartOf(part: Profile, whole: Profile): boolean {
-  const subscriptions = new Set(subscriptionsOf(whole));
-  return subscriptionsOf(part).every((subscription) => subscriptions.has(subscription));
+/** Whether one of these profiles does all that the others do, as a web process does beside its workers. */
+export function arePartsOfOne(profiles: readonly Profile[]): boolean {
+  const subscriptions = profiles.map(subscriptionsOf);
+  const all = new Set(subscriptions.flat());
+  return subscriptions.some((own) => own.length === all.size);
 }
 
 /** Whether two profiles have a receiver for an event in common, as two releases of an application do. */
 export function overlaps(first: Profile, second: Profile): boolean {
   const subscriptions = new Set(subscriptionsOf(first));
   return subscriptionsOf(second).some((subscription) => subscriptions.has(subscription));
-}
-
-/**
- * The events that a stored profile's application may still use. Those that only a replaced profile declared count too,
- * because a worker may run rarely. The exception is an event that `own` has dropped as well, if the two share a
- * receiver: a web process and its worker may have different names, and retire an event together.
- */
-export function eventsInUse(
-  stored: StoredProfile,
-  own: Profile & { readonly app: string },
-  all: readonly StoredProfile[],
-): Set<string> {
-  if (!overlaps(stored, own)) return new Set(stored.allEvents);
-  const everDeclaredHere = new Set(all.filter(({ app }) => app === own.app).flatMap(({ allEvents }) => allEvents));
-  const stillDeclared = new Set([...stored.events, ...own.events]);
-  return new Set(stored.allEvents.filter((event) => stillDeclared.has(event) || !everDeclaredHere.has(event)));
 }
 
 /** Each pair of a receiver and its event, as text. For a profile without such pairs, each event alone. */
@@ -243,8 +223,8 @@ export function listingsOf(declarant: Declarant): Declaration[] {
 }
 
 /**
- * The profiles among stored declarations. Omits an application whose announcements were deleted, as by a test's helper
- * that empties the tables of an earlier release. One without receivers announces nothing, and is always included.
+ * The profiles among stored declarations. Omits an application whose announcements were deleted. One without receivers
+ * announces nothing, and is always included.
  */
 export function profilesIn(
   records: readonly DeclarationRecord[],

@@ -139,12 +139,15 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 89), ["invoice.paid"]);
   },
 
-  "an event that a web process and its worker have both retired keeps the worker's retention": async (given) => {
+  "an event that a web process and its worker have both retired keeps the longer retention": async (given) => {
     const [before, after] = [[on([Paid, Retired], "ledger")], [on(Paid, "ledger")]];
     await fired(given, given.outbox(before, app("web")), Retired(null));
     await ran(given, before, app("worker", 1));
     await fired(given, given.outbox(after, app("web")), Paid(null));
-    assert.deepEqual(await leftAfter(given, await ran(given, after, app("worker", 1)), 2), []);
+    const worker = await ran(given, after, app("worker", 1));
+    assert.deepEqual(await leftAfter(given, worker, 2), ["invoice.drafted"]);
+    await fired(given, given.outbox(after, app("web", 1)), Paid(null));
+    assert.deepEqual(await leftAfter(given, worker, 2), ["invoice.paid"]);
   },
 
   "a profile without rows for its events, as release 0.6.0 writes it, keeps them": async (given) => {
@@ -213,9 +216,12 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 89, { olderThan: { days: 1 } }), ["user.created"]);
   },
 
-  "an application that takes a name may lower its retention too": async (given) => {
+  "an application that takes a name keeps the retention that it had set, until that is forgotten": async (given) => {
     await ran(given, [on(Paid, "ledger")], app(undefined, 365), Paid(null));
-    assert.deepEqual(await leftAfter(given, given.outbox([on(Paid, "ledger")], app("billing", 30)), 31), []);
+    const billing = given.outbox([on(Paid, "ledger")], app("billing", 30));
+    assert.deepEqual(await leftAfter(given, billing, 31), ["invoice.paid"]);
+    await forget(given, (await keptFindings(billing, 31))[0]!);
+    assert.deepEqual(await leftAfter(given, billing, 31), []);
   },
 
   "a named application is not taken for the successor of an unnamed one that does more": async (given) => {
@@ -268,12 +274,14 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await leftAfter(given, shop, 91), []);
   },
 
-  "workers that divide a web process's receivers count as one application": async (given) => {
+  "workers that divide a web process's receivers keep their events from each other's olderThan": async (given) => {
     const [email, ledger] = [on(Paid, "email"), on(Paid, "ledger")];
-    await fired(given, given.outbox([email, ledger], app("web", 90)), Paid(null));
+    const web = given.outbox([email, ledger], app("web", 90));
+    await fired(given, web, Paid(null));
     await ran(given, [email], app("mailer", 90));
     const booker = await ran(given, [ledger], app("booker", 90));
-    assert.deepEqual(await leftAfter(given, booker, 31, { olderThan: { days: 30 } }), []);
+    assert.deepEqual(await leftAfter(given, booker, 31, { olderThan: { days: 30 } }), ["invoice.paid"]);
+    assert.deepEqual(await leftAfter(given, web, 31, { olderThan: { days: 30 } }), []);
   },
 
   "services that were split from one application keep their own retentions": async (given) => {
