@@ -113,7 +113,7 @@ export class CircuitBreaker {
     if (publishes && isRefused) state.onRefused(delivery.target, slotsLostTo(outcome.error, delivery));
     // With either option, each target is a separate destination. A receiver without targets has the one target "".
     const isOfTarget = (state.hasTargets && publishes) || (circuitBreaker && isUnavailable) ||
-      (isThrown(outcome.error, RetryAfter) && outcome.error.pausesTarget === true);
+      (isThrown(outcome.error, RetryAfter) && outcome.error.pauses === "target");
     this.#admission.suspending.set(
       attempt,
       isOfTarget

@@ -36,7 +36,7 @@ export function setAsideSharedError(core: Core, attempt: Attempt, settlement: Se
   if (outcome?.kind !== "failed" || !(batch instanceof Batch) || !batch.sharesOutcome(attempt)) return false;
   const { error } = outcome;
   const isFinal = settlement?.kind === "dead" || settlement?.kind === "cancelled" || settlement?.kind === "notYetUntil";
-  const isOfTarget = isThrown(error, RetryAfter) && error.pausesTarget;
+  const isOfTarget = isThrown(error, RetryAfter) && error.pauses === "target";
   if (!isFinal && !(isOfTarget && batch.running.some(({ delivery }) => delivery.target !== target))) return false;
   attempt.outcome = { kind: "sharedError", error };
   setBounded(soloDeliveriesOf(core), fence.id, true, MAX_ENTRIES);
