@@ -20,6 +20,17 @@ export const DEFAULT_APP = "app";
 /** What a process does with an outbox. A web process and its worker may differ in their settings. */
 export type Role = "fires" | "delivers";
 
+/** How a commit starts the deliveries of eager receivers. Firing cannot import the code that delivers. */
+export interface EagerDelivery {
+  /** Starts the reads that `claim` needs, so that they overlap the commit. */
+  readonly prepare: () => void;
+  /**
+   * Claims eager deliveries after their commit and returns a function that runs them. Relays are woken between the two
+   * steps, when they can no longer claim these rows.
+   */
+  readonly claim: (eventIds: readonly string[], receiverKeys: readonly string[]) => Promise<() => Promise<void>>;
+}
+
 /** The internal state of an outbox, shared by all modules. */
 export interface Core<Client = unknown> {
   /** Tells it from the application's other outboxes. */
@@ -39,31 +50,10 @@ export interface Core<Client = unknown> {
   readonly databaseCheck: DatabaseCheck;
   /** Relay state for health probes. */
   readonly liveness: Liveness;
-  /** Conditions as last logged, so that only changes are logged again. */
-  readonly logged: { missingPrivileges: string };
   /** Notifies relays of new work after a commit. Coalesced, and never fails. */
   readonly wake: () => void;
-  /**
-   * Claims eager deliveries after their commit and returns a function that runs them. Relays are woken between the two
-   * steps, when they can no longer claim these rows.
-   */
-  readonly eager: (eventIds: readonly string[], receiverKeys: readonly string[]) => Promise<() => Promise<void>>;
-  /** Starts the reads that `eager` needs, so that they overlap the commit. Undefined if no receiver is eager. */
-  readonly prepareEager: (() => void) | undefined;
-  /** Records a relay's receivers and declarations in the database. */
-  readonly announce: () => Promise<void>;
-  /** How long this process has announced them without interruption, in milliseconds. */
-  readonly announcingForMs: () => number;
-  /** Announces in the background if due. Called after commits, so a process that only fires needs no timer. */
-  readonly announceIfDue: () => void;
-  /** Reopens orphans that a claim could overtake on their ordering key. Returns undefined if there can be none. */
-  readonly reopenBeforeClaim: () => Promise<void> | undefined;
-  /** Starts the announcement and the upkeep tasks of `deliverPending` in the background, each if due. */
-  readonly startUpkeep: () => void;
-  /** Starts the search for missed events that follows `deliverPending`. Returns undefined if none is due. */
-  readonly searchAfterPass: (hasDelivered: boolean) => Promise<unknown> | undefined;
-  /** Records, in the background, a success whose row is not kept. */
-  readonly rememberSuccess: (receiverKey: string) => void;
+  /** Undefined if no receiver is eager. */
+  readonly eager: EagerDelivery | undefined;
   /** JSON text of the trace that a fire belongs to, or null. Undefined if the outbox stores no traces. */
   readonly traceContext: (() => string | null) | undefined;
   /** Wraps each durable attempt, see `CreateOutboxOptions.aroundDelivery`. */
@@ -73,7 +63,7 @@ export interface Core<Client = unknown> {
   /** Post-commit work and running relays, which `close` waits for. */
   readonly background: Set<Promise<void>>;
   /** Short writes that no caller awaits, such as wake-ups and announcements. A serverless host is asked to wait. */
-  readonly housekeeping: ReadonlySet<Promise<void>>;
+  readonly housekeeping: Set<Promise<void>>;
   /** Aborts when the outbox is being closed: its relays stop. */
   readonly closing: AbortSignal;
 }

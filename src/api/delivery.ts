@@ -6,8 +6,8 @@
  */
 export { composeAround } from "../delivery/executor/compose_around.ts";
 export { lazy } from "../declaration/lazy.ts";
-export { deliverOne } from "../delivery/deliver_one.ts";
-export { deliverTask } from "../delivery/deliver_task.ts";
+export { deliverOne } from "../passes/deliver_one.ts";
+export { deliverTask } from "../passes/deliver_task.ts";
 export { isPayloadOf } from "../delivery/is_payload_of.ts";
 export { withTransactionType } from "../typed.ts";
 
@@ -31,9 +31,9 @@ export type {
 export type { Publishing, ReceiverPolicy } from "../declaration/receiver_policy.ts";
 export type { TaskBackend, TaskMessage } from "../declaration/task.ts";
 export type { DeliveryCounts } from "../delivery/completer/completer.ts";
-export type { DeliverOneOptions } from "../delivery/deliver_one.ts";
-export type { DeliverPendingOptions } from "../delivery/deliver_pending.ts";
-export type { DeliverTaskOptions } from "../delivery/deliver_task.ts";
+export type { DeliverOneOptions } from "../passes/deliver_one.ts";
+export type { DeliverPendingOptions } from "../passes/deliver_pending.ts";
+export type { DeliverTaskOptions } from "../passes/deliver_task.ts";
 export type { RunRelayOptions } from "../relay/options.ts";
 export type { Migration, Storage } from "../storage/contract/storage.ts";
 export type { Status } from "../storage/contract/states.ts";

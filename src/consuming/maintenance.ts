@@ -4,7 +4,7 @@ import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
 import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
 import { advanceStalledKeys } from "../operations/recover/advance_key.ts";
-import { privateDeclarationOf } from "../operations/shared/declarations.ts";
+import { privateDeclarationOf } from "../announcing/declarations.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { forgetWarning, warnOnce } from "../util/once.ts";

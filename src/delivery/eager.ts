@@ -15,6 +15,7 @@ import { receiversOf } from "./lanes.ts";
 import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
+import { orphanReopenerOf } from "./orphan_reopener.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
@@ -46,7 +47,7 @@ export async function claimEager(
   // those are simply left to the relay, so unordered receivers need not wait for it.
   if (receiverKeys.some((key) => core.registry.orderedKeys.includes(key))) {
     await core.databaseCheck.requireOnce();
-    await core.reopenBeforeClaim();
+    await orphanReopenerOf(core).beforeClaim();
   }
   // Lowered here, or `clampedConcurrency` would log its warning after every commit.
   const concurrency = Math.min(core.settings.concurrency, core.storage.capabilities.maxConcurrency);

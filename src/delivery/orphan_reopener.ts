@@ -3,6 +3,8 @@ import { rejectionScope } from "../storage/connection/errors.ts";
 import type { EndedRecord } from "../storage/contract/operations.ts";
 import { errorType, logger } from "../util/log.ts";
 import { stateOf } from "../util/resettable_state.ts";
+import { announcerOf } from "../announcing/announcer.ts";
+import { trackWrite } from "../util/background.ts";
 
 const log = logger(["relay"]);
 
@@ -46,14 +48,16 @@ export class OrphanReopener {
    * What a claim must wait for, so that no delivery starts before an earlier orphan of its ordering key. Undefined if
    * this process has looked for orphans so recently that its announcement still prevents new ones.
    *
-   * @param announce starts a look for orphans, if none is running
    * @returns a promise that rejects if the database is unavailable
    */
-  beforeClaim(announce: () => Promise<readonly string[]>): Promise<void> | undefined {
+  beforeClaim(): Promise<void> | undefined {
     const { registry, clock, settings } = this.#core;
     if (registry.orderedKeys.length === 0) return undefined;
     if (clock.monotonic() - this.#checkedAt < settings.orphanAfterMs * 2 / 3) return undefined;
-    return this.#running ?? this.#start(announce());
+    const reopening = this.#running ?? this.#start(announcerOf(this.#core).announce("delivers"));
+    // The caller handles a failure, but may stop waiting.
+    trackWrite(this.#core, reopening);
+    return reopening;
   }
 
   /**

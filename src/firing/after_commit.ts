@@ -1,7 +1,7 @@
 // The work that follows the commit of fired events: wake the relays, attempt eager deliveries and run on-commit
 // receivers.
 
-import { trackInBackground } from "../util/background.ts";
+import { trackInBackground, trackWrite } from "../util/background.ts";
 import type { Core } from "../core.ts";
 import { errorDetail } from "../retry/error_detail.ts";
 import { logFailure } from "../retry/log_failure.ts";
@@ -10,6 +10,7 @@ import { errorType, logger } from "../util/log.ts";
 import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
 import { ChainStep, stepName } from "./chain.ts";
+import { announcerOf } from "../announcing/announcer.ts";
 
 const log = logger(["firing"]);
 
@@ -60,7 +61,8 @@ export async function runAfterCommit(core: Core, fired: readonly AfterCommit[]):
 export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Promise<void> | undefined {
   if (fired.length === 0) return undefined;
   core.liveness.isWriter = true;
-  core.announceIfDue();
+  // Announcing after commits spares a process that only fires a timer.
+  trackWrite(core, announcerOf(core).announceIfDue("fires"));
   // The application may have rolled a fire back to a savepoint of its own, so ask the database which events exist.
   if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core, fired)) {
     return filterCommitted(core, fired).then((committed) => run(core, committed));
@@ -112,7 +114,7 @@ async function wakeAndDeliver(core: Core, eager: readonly AfterCommit[]): Promis
   let attempt: (() => Promise<void>) | undefined;
   try {
     const keys = new Set(eager.flatMap((one) => one.eagerKeys));
-    attempt = await core.eager(eager.map((one) => one.eventId), [...keys]);
+    attempt = await core.eager!.claim(eager.map((one) => one.eventId), [...keys]);
   } catch (error) {
     log.warn("could not claim eager deliveries ({error}); the relay will deliver them", { error: errorType(error) });
   }

@@ -64,7 +64,7 @@ async function commit<R, Client>(
 ): Promise<{ result: R; fired: readonly AfterCommit[] }> {
   const current = withTransaction(core as Core);
   // An application's wrapper may send each statement to the transaction in whose async context it is made.
-  const outside = core.prepareEager && captureContext();
+  const outside = core.eager && captureContext();
   const releaseStep = ChainStep.current()?.hold();
   let scope: TxScope<Client> | undefined;
   try {
@@ -74,7 +74,7 @@ async function commit<R, Client>(
       const result = await runWithAmbient(current, runScope, scope, work);
       current.transaction.held = undefined;
       signal?.throwIfAborted();
-      if (scope.afterCommit.some(({ eagerKeys }) => eagerKeys.length > 0)) outside?.(core.prepareEager!);
+      if (scope.afterCommit.some(({ eagerKeys }) => eagerKeys.length > 0)) outside?.(core.eager!.prepare);
       return { result, fired: scope.afterCommit };
     });
   } catch (error) {

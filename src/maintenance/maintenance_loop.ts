@@ -6,6 +6,9 @@ import { realSleep } from "../util/clock.ts";
 import { ErrorBackoff } from "../util/error_backoff.ts";
 import type { LoopWatchdog } from "../util/liveness.ts";
 import { roundMsOf, upkeepOf } from "./tasks.ts";
+import { announcerOf } from "../announcing/announcer.ts";
+import { trackInBackground } from "../util/background.ts";
+import { orphanReopenerOf } from "../delivery/orphan_reopener.ts";
 
 /** How often a waiting round checks whether the writing of outcomes has caught up. */
 const BACKPRESSURE_POLL_MS = 50;
@@ -36,7 +39,7 @@ export async function runMaintenance(
     let waitMs = roundMs;
     watchdog.tick();
     try {
-      await core.announce();
+      await announceForRelay(core);
       // If the next announcement came late, this process would have to wait `orphanAfter` again before it may orphan
       // rows. So the round does not await the tasks, and waits only briefly for slots.
       void upkeep.runDue();
@@ -64,4 +67,14 @@ export async function runMaintenance(
     watchdog.tick(waitMs);
     await core.clock.sleep(waitMs, signal);
   }
+}
+
+/** Announces the relay's receivers. Then, in the background, reopens their orphans and declares if that is due. */
+export async function announceForRelay(core: Core): Promise<void> {
+  const announcer = announcerOf(core);
+  const announcement = announcer.announce("delivers");
+  trackInBackground(core.background, orphanReopenerOf(core).reopenAfter(announcement));
+  const declaration = announcer.declareIfDue(announcement, "delivers");
+  if (declaration !== undefined) trackInBackground(core.background, declaration);
+  await announcement;
 }

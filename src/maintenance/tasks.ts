@@ -8,11 +8,15 @@ import { PruneCursors, RECHECKED_PAGES } from "../operations/remove/prune_cursor
 import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
-import { checkpointSuccesses } from "./last_successes.ts";
+import { checkpointSuccesses } from "../delivery/completer/last_successes.ts";
 import { missedEventWatchOf } from "./missed_events.ts";
 import { endStalled } from "./stalled_sessions.ts";
 import { sweeperOf, sweepRemovedEvents } from "./sweep.ts";
 import { Upkeep, type UpkeepTask } from "./upkeep.ts";
+import { trackWrite } from "../util/background.ts";
+import { stateOf } from "../util/resettable_state.ts";
+import { orphanReopenerOf } from "../delivery/orphan_reopener.ts";
+import { announcerOf } from "../announcing/announcer.ts";
 
 const log = logger(["relay"]);
 
@@ -83,6 +87,24 @@ export function upkeepOf(core: Core, occasion: Occasion, signal: AbortSignal): U
   return new Upkeep(tasksOf(core, occasion), core.clock, signal, (name, error) => {
     log.warn(`could not ${name} ({error}); trying again later`, { error: errorType(error) });
   });
+}
+
+const createPassUpkeep = (core: Core): Upkeep => upkeepOf(core, "delivery", core.closing);
+
+/** Starts the announcement and the tasks of a process that delivers without a relay, each if due. */
+export function startUpkeep(core: Core): void {
+  trackWrite(core, announceAndRunUpkeep(core));
+}
+
+// One after the other, so that both use one connection, and only one waits out an outage.
+async function announceAndRunUpkeep(core: Core): Promise<void> {
+  const upkeep = stateOf(core, createPassUpkeep);
+  const reopener = orphanReopenerOf(core);
+  const result = await announcerOf(core).announceIfDue(
+    "delivers",
+    (announcement) => reopener.reopenAfter(announcement),
+  );
+  if (result !== "unreachable") await upkeep.runDue();
 }
 
 /** Prunes by the outbox's settings until done or aborted. Returns the number of events. */

@@ -3,7 +3,7 @@ import { type Core, coreOf, type Outbox } from "../core.ts";
 import { DeliveryPipeline } from "../delivery/pipeline.ts";
 import { workerName } from "../util/worker_name.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
-import { deliverPending } from "../delivery/deliver_pending.ts";
+import { deliverPending } from "../passes/deliver_pending.ts";
 import { sweeperOf, sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { missedEventWatchOf } from "../maintenance/missed_events.ts";
 import { tasksOf } from "../maintenance/tasks.ts";

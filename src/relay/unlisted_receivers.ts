@@ -5,6 +5,7 @@ import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import { logger } from "../util/log.ts";
 import { hasWarned, warnOnce } from "../util/once.ts";
 import { roundMsOf } from "../maintenance/tasks.ts";
+import { announcerOf } from "../announcing/announcer.ts";
 
 const log = logger(["relay"]);
 
@@ -18,7 +19,7 @@ export const UNLISTED_CHECK_MS = 20_000;
 export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
   const { storage, registry, clock } = core;
   // After an outage, other processes need time to announce their receivers again.
-  if (core.announcingForMs() < roundMsOf(core) / 2) return;
+  if (announcerOf(core).announcingForMs < roundMsOf(core) / 2) return;
   const unlisted =
     (await storage.unlistedReceivers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
       .filter((key) => !hasWarned(core, "unlisted", key));

@@ -1,7 +1,7 @@
 /** Tells the tables of tests from those that an application uses, which `resetOutbox` must not empty. */
 import type { Core } from "../core.ts";
 import { liveWorkers } from "../operations/monitor/workers.ts";
-import { isOfTest, TEST_PREFIX } from "../operations/shared/declarations.ts";
+import { isOfTest, TEST_PREFIX } from "../announcing/declarations.ts";
 import { isProfile, type Profile } from "../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../storage/contract/intake.ts";
 

@@ -12,6 +12,16 @@ export function trackInBackground(background: Background, work: Promise<unknown>
   background.add(over);
 }
 
+/** Like `trackInBackground`, for a short write such as an announcement. A serverless host is asked to wait for it. */
+export function trackWrite(
+  { background, housekeeping }: { readonly background: Background; readonly housekeeping: Background },
+  writing: Promise<unknown> | undefined,
+): void {
+  if (writing === undefined) return;
+  trackInBackground(background, writing);
+  trackInBackground(housekeeping, writing);
+}
+
 /** Starts and tracks work inside which `isInBackground` returns true. */
 export function inBackground<R>(background: Background, work: () => Promise<R>): Promise<R> {
   const task = { background, isOver: false };

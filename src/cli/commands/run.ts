@@ -4,7 +4,7 @@ import { multiple } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import type { DeliveryCounts } from "../../delivery/completer/completer.ts";
-import { deliverPending } from "../../delivery/deliver_pending.ts";
+import { deliverPending } from "../../passes/deliver_pending.ts";
 import { DEFAULT_LANE } from "../../declaration/lanes.ts";
 import { type LaneSelection, lanesOf, requireLane, servesLane } from "../../delivery/lanes.ts";
 import { untilAborted } from "../../util/timeout.ts";

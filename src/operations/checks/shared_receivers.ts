@@ -1,7 +1,14 @@
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { Inspection } from "../../storage/contract/operations.ts";
-import { arePartsOfOne, type Declarant, isRecent, overlaps, profileOf, profilesIn } from "../shared/declarations.ts";
+import {
+  arePartsOfOne,
+  type Declarant,
+  isRecent,
+  overlaps,
+  profileOf,
+  profilesIn,
+} from "../../announcing/declarations.ts";
 import type { Finding } from "./finding.ts";
 
 /**

@@ -3,7 +3,7 @@ import type { Core } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
-import { isRecorded, type PrivateEvent, privateEventsIn } from "../shared/declarations.ts";
+import { isRecorded, type PrivateEvent, privateEventsIn } from "../../announcing/declarations.ts";
 import { eventsOfTopic } from "./shown_payload.ts";
 
 /** Answers for one operation, and reads the stored declarations at most once. */

@@ -21,7 +21,7 @@ import {
   ROUTE,
   type StoredListing,
   type StoredRoute,
-} from "../shared/declarations.ts";
+} from "../../announcing/declarations.ts";
 
 const DAY_MS = 86_400_000;
 /**

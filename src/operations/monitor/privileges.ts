@@ -1,8 +1,11 @@
 import { type Core, needsOf } from "../../core.ts";
 import { logger } from "../../util/log.ts";
 import type { MissingPrivilege } from "../../storage/contract/operations.ts";
+import { stateOf } from "../../util/resettable_state.ts";
 
 const log = logger(["relay"]);
+
+const createLogged = (): { missing: string } => ({ missing: "" });
 
 /** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
 export async function missingPrivileges(core: Core): Promise<MissingPrivilege[]> {
@@ -13,8 +16,9 @@ export async function missingPrivileges(core: Core): Promise<MissingPrivilege[]>
     if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair};`, hides: true });
   }
   const now = missing.map(({ what }) => what).join("; ");
-  const before = core.logged.missingPrivileges;
-  core.logged.missingPrivileges = now;
+  const logged = stateOf(core, createLogged);
+  const before = logged.missing;
+  logged.missing = now;
   if (now === before) return missing;
   if (now === "") log.info("the privileges that a relay needs have been restored");
   for (const { what, remedy } of missing) {

@@ -15,7 +15,7 @@ import {
   type UnroutedFilter,
 } from "../../storage/contract/routing.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
-import type { StoredListing } from "../shared/declarations.ts";
+import type { StoredListing } from "../../announcing/declarations.ts";
 import { batchesOf } from "../shared/filters.ts";
 
 /** What a cancellation selects. */

@@ -4,7 +4,7 @@ import { describeOwner, readForeignReceivers } from "../../delivery/fetcher/fore
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
-import { overlaps, profilesIn, type StoredProfile } from "../shared/declarations.ts";
+import { overlaps, profilesIn, type StoredProfile } from "../../announcing/declarations.ts";
 
 const log = logger(["operations"]);
 

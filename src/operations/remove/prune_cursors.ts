@@ -8,7 +8,7 @@ import type { Core } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { stateOf } from "../../util/resettable_state.ts";
-import { profileNameOf } from "../shared/declarations.ts";
+import { profileNameOf } from "../../announcing/declarations.ts";
 
 const log = logger(["relay"]);
 

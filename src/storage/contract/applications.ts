@@ -12,7 +12,7 @@ export function keepsItsTime(row: string): string {
   return `(${row}.kind = '${LISTING}' or ${row}.kind like '${EVENT_KIND_PREFIX}%')`;
 }
 
-/** One thing that an application declares. `operations/shared/declarations.ts` defines the kinds. */
+/** One thing that an application declares. `announcing/declarations.ts` defines the kinds. */
 export interface Declaration {
   readonly kind: string;
   /** Tells it from the application's other declarations of this kind. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import { anyEvent, event, fire, listEvents, publish, type Receiver, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { inProcessBroker, testOutbox } from "../../../src/testing/mod.ts";
 

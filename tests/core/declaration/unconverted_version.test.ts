@@ -16,7 +16,7 @@ import {
   requeueDead,
   showMessage,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker } from "../../../src/testing/mod.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";

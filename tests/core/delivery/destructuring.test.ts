@@ -11,7 +11,7 @@ import {
   receiveMessage,
   receiver,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { fired, messageOf, opened, order, OrderPlaced } from "../testing/given.ts";
 
 it("the methods of every context and transaction can be destructured", async () => {

@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { format, inspect } from "node:util";
 import { createClient } from "@libsql/client";
 import { attributed, consumer, event, fire, handle, publish, receiveMessage, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { inProcessBroker, testOutbox } from "../../../src/testing/mod.ts";
 

@@ -9,7 +9,7 @@ import {
   type Outbox,
   receiver,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { fireSync, sqliteStorage } from "../../../src/sqlite.ts";
 import { upTo } from "../../suite/outbox/given.ts";
 import { builtinDrivers } from "../../suite/storage/open_builtin_sqlite.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { consumer, fire, fireAll, handle, receiveMessage, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { assertRollsBack, CYCLE, open, Ping, ping, recordLogsOf } from "./cycles.ts";
 
 describe("a receiver that pages through work runs to its end", () => {

@@ -9,6 +9,7 @@ import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { announceForRelay } from "../../../src/maintenance/maintenance_loop.ts";
 
 const Placed = event<number>("orders.placed");
 const BACKLOG = 5000;
@@ -53,7 +54,7 @@ async function givenHungWrite({ isOrphaned = false } = {}) {
   const core = coreOf(outbox, "the test");
   // A process may orphan rows only after it has announced its own receivers for 15 minutes.
   for (let minute = 0; isOrphaned && minute < 20; minute++) {
-    await core.announce();
+    await announceForRelay(core);
     clock.advance({ minutes: 1 });
   }
   const stop = new AbortController();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { consumer, deadDeliveries, event, handle, receiveMessage, receiver, retryParked } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { explainFrozenPayload } from "../../../src/retry/frozen_payload.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import { thisRuntime } from "../../support/processes.ts";

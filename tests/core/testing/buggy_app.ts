@@ -4,7 +4,7 @@ import { env } from "node:process";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
 import { consumer, createOutbox, event, fire, handle, receiveMessage, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { resetOutbox, testOutbox } from "../../../src/testing/mod.ts";
 

@@ -5,7 +5,7 @@ import { createClient } from "@libsql/client";
 import type { Sql } from "postgres";
 import { z } from "zod";
 import { anyEvent, event, isPayloadOf, type Json, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { fired, opened } from "../testing/given.ts";
 
 const Closed = event<{ id: number }>("account.closed");

@@ -25,7 +25,7 @@ import {
   requeueDead,
   retryParked,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { freshMysqlDatabase, mysqlUrl } from "../../support/mysql.ts";

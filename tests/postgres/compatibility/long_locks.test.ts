@@ -19,7 +19,7 @@ import {
   retryParked,
 } from "../../../mod.ts";
 import { assertFired } from "../../../src/testing/assert_fired.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { exitCodeOf } from "../../../src/cli/exit_codes.ts";
 import { codeOf } from "../../../src/storage/postgres/drivers/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

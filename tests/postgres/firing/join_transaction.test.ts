@@ -13,7 +13,7 @@ import {
   joinTransaction,
   receiver,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { freshSchema, postgresUrls, temporaryFile } from "../../support/databases.ts";

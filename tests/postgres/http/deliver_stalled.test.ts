@@ -11,6 +11,7 @@ import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { ManualTimeout, timingOut } from "../../support/manual_time.ts";
+import { startUpkeep } from "../../../src/maintenance/tasks.ts";
 
 const token = "correct-horse-battery";
 const Placed = event<null>("orders.placed");
@@ -53,7 +54,7 @@ for (const { version, url } of postgresUrls()) {
         await outbox.transaction((tx) => fire(tx, Placed(null)));
         // Maintenance has a longer timeout, so it must not be in flight when the claim stalls.
         const core = coreOf(outbox, "finish its maintenance");
-        core.startUpkeep();
+        startUpkeep(core);
         await Promise.all(core.background);
         const response = await patientHealthApp(outbox, { token })
           .request("/deliver?deadline=240s", { method: "POST", headers: { authorization: `Bearer ${token}` } });

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { Pool } from "pg";
 import { createOutbox, fire, joinTransaction } from "../../../mod.ts";
 import { assertFired } from "../../../src/testing/assert_fired.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { onOrder, order, OrderPlaced } from "../../suite/outbox/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";

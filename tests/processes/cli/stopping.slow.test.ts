@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { fireAll } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { MODULE_PLACEHOLDER } from "../../../src/util/command_line.ts";
 import bind, { Noted } from "../../support/cli/apps/function.ts";

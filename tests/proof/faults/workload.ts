@@ -18,7 +18,7 @@ import {
   type Storage,
   type TaskMessage,
 } from "../../../mod.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { type Clock, systemClock } from "../../../src/util/clock.ts";
 import { buildOutbox } from "../../../src/outbox.ts";

@@ -25,7 +25,7 @@ export const privacyMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/inspect/list_deliveries.ts", CASES, [
     ["privacy: a search sees no secret", "(shownError(stored) ??", "(stored ??", "cannot be searched for"],
   ]),
-  ...mutantsOf("src/operations/shared/declarations.ts", CASES, [
+  ...mutantsOf("src/announcing/declarations.ts", CASES, [
     ["privacy: private events are recorded", "...privateEventsOf(declarant),", "", "does not declare their event"],
   ]),
   ...mutantsOf("src/operations/shared/references.ts", CASES, [

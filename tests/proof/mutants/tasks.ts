@@ -4,7 +4,7 @@ const OUTBOX = "tests/core/outbox/virtual_time.test.ts";
 
 /** What lets a backlog of tasks drain, and keeps each delivery from running twice. */
 export const taskMutants: readonly Mutant[] = [
-  ...mutantsOf("src/delivery/deliver_task.ts", OUTBOX, [
+  ...mutantsOf("src/passes/deliver_task.ts", OUTBOX, [
     [
       "a task takes only a row that awaits a worker",
       "!isInTaskQueue(row)",

@@ -19,7 +19,7 @@ import {
   type Tx,
 } from "../../../mod.ts";
 import { assertFired } from "../../../src/testing/assert_fired.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { withOrm } from "../../../src/adapters/mod.ts";
 import { missingTable, TRANSACTION_ENDED } from "../../support/database_errors.ts";
 import { startProcess } from "../../support/processes.ts";

@@ -14,7 +14,7 @@ import {
 import { messagePayload } from "../../../src/operations/inspect/shown_payload.ts";
 import { coreOf } from "../../../src/core.ts";
 import { outboxStatus } from "../../../src/operations/monitor/status.ts";
-import { privateEventsIn } from "../../../src/operations/shared/declarations.ts";
+import { privateEventsIn } from "../../../src/announcing/declarations.ts";
 import { billing, type Cases, type Given, states } from "./given.ts";
 import { message } from "./samples.ts";
 

@@ -14,7 +14,7 @@ import {
 import { coreOf, type Role } from "../../../src/core.ts";
 import { Heartbeat } from "../../../src/maintenance/heartbeat.ts";
 import type { WorkerReport } from "../../../src/operations/monitor/workers.ts";
-import { declarationsOf, TEST_PREFIX } from "../../../src/operations/shared/declarations.ts";
+import { declarationsOf, TEST_PREFIX } from "../../../src/announcing/declarations.ts";
 import { INTAKE_KEY } from "../../../src/storage/contract/intake.ts";
 import { assertFired, drainOutbox, inProcessBroker, resetOutbox } from "../../../src/testing/mod.ts";
 import { backgroundWork } from "../../support/relay.ts";

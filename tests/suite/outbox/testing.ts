@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { z } from "zod";
 import { event, fire, joinTransaction, receiver } from "../../../mod.ts";
 import { assertFired } from "../../../src/testing/assert_fired.ts";
-import { drainOutbox } from "../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../src/passes/drain_outbox.ts";
 import { type Cases, later, upTo } from "./given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "./samples.ts";
 import { TRANSACTION_ENDED } from "../../support/database_errors.ts";

@@ -12,7 +12,7 @@ import {
   replayEvents,
   showEvent,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { assertFired, inProcessBroker } from "../../../../src/testing/mod.ts";
 import { openShop } from "./shop.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";

@@ -1,7 +1,7 @@
 /** Failures of the database that must not count against a delivery. */
 import assert from "node:assert/strict";
 import { deliverPending, PermanentFailure, type Storage } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { RENEWAL_HEAD_START_MS, TAKEOVER_DELAY_MS } from "../../../../src/storage/connection/deadline.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";

@@ -8,7 +8,7 @@ import {
   RetryAfter,
   type TaskMessage,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import type { FencedSettlement } from "../../../../src/storage/contract/settlement.ts";
 import type { ClaimRequest } from "../../../../src/storage/contract/backend.ts";
 import { waitFor } from "../../../support/wait_for.ts";

@@ -12,7 +12,7 @@ import {
   requeueDead,
   type TaskMessage,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { MAX_RELAYED_STEPS } from "../../../../src/delivery/executor/durable_cycles.ts";
 import { MAX_DEPTH } from "../../../../src/firing/chain.ts";

@@ -12,7 +12,7 @@ import {
   requeueDead,
 } from "../../../../mod.ts";
 import { assertFired } from "../../../../src/testing/assert_fired.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import type { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { inProcessBroker } from "../../../../src/testing/mod.ts";
 import { waitFor } from "../../../support/wait_for.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deliverOne, deliverPending, fire } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";

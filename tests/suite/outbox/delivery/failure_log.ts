@@ -13,7 +13,7 @@ import {
   ReceiverTimeout,
   RetryAfter,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, type ReceiverOptions, runRelay } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";

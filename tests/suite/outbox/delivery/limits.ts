@@ -11,7 +11,7 @@ import {
   type ReceiverOptions,
   type TaskMessage,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { inProcessBroker } from "@owed/outbox/testing";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";

@@ -12,7 +12,7 @@ import {
   type ReceiverOptions,
   RetryAfter,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced } from "../samples.ts";

@@ -8,7 +8,7 @@ import {
   receiver,
   RetryAfter,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { order, OrderPlaced, StockReserved } from "../samples.ts";

@@ -14,7 +14,7 @@ import {
   type Storage,
   type TaskMessage,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { coreOf } from "../../../../src/core.ts";
 import { MAX_CANDIDATES } from "../../../../src/delivery/fetcher/target_set.ts";
 import { summarizeReceivers } from "../../../../src/operations/summaries/receivers.ts";

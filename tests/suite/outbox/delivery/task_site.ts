@@ -21,7 +21,7 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { ManualClock } from "../../../../src/testing/manual_clock.ts";
 import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";

@@ -21,7 +21,7 @@ import {
   settled,
   suppressed,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";

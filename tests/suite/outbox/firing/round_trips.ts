@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { z } from "zod";
 import { deliverPending, event, PayloadRefused, receiver } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, type Given, rejection } from "../given.ts";
 
 /** What a receiver is given for this payload. */

@@ -11,7 +11,7 @@ import {
   replayEvents,
   type TargetsFunction,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
 

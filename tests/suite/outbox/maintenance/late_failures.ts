@@ -12,7 +12,7 @@ import {
   type Retention,
   type Settings,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 

@@ -12,7 +12,7 @@ import {
   receiver,
   requeueDead,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { RECHECKED_PAGES } from "../../../../src/operations/remove/prune_cursors.ts";
 import type { PruneRequest } from "../../../../src/storage/contract/operations.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { cancelDeliveries, deadDeliveries, deliverPending, failedDeliveries, notifyRelay } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 

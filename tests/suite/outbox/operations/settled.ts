@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { deliverPending, event, type Outbox, settled } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, later, rejection } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced } from "../samples.ts";
 

@@ -10,7 +10,7 @@ import {
   replayEvents,
   requeueDead,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 

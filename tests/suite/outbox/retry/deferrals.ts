@@ -9,7 +9,7 @@ import {
   requeueDead,
   RetryAfter,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { clocked, drawn } from "../clocked.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";

@@ -7,7 +7,7 @@ import {
   type Receiver,
   type ReceiverOptions,
 } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { clocked } from "../clocked.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, later, upTo } from "../given.ts";

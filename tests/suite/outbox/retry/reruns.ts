@@ -1,7 +1,7 @@
 /** Reruns that use no attempt. */
 import assert from "node:assert/strict";
 import { checkOutbox, deliverPending, receiver } from "../../../../mod.ts";
-import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
+import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { PARTNER_ERRORS, staleStatement } from "../../../support/database_errors.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { type Cases, later } from "../given.ts";

@@ -3,10 +3,10 @@
  * events. Later releases read these rows, so a kind may gain fields but must keep those that it has.
  */
 import { createHash } from "node:crypto";
-import { type Core, DEFAULT_APP, type Role } from "../../core.ts";
-import { publishedTopic } from "../../declaration/event.ts";
-import { listensTo } from "../../declaration/receiver.ts";
-import type { OnDead } from "../../declaration/receiver_options.ts";
+import { type Core, DEFAULT_APP, type Role } from "../core.ts";
+import { publishedTopic } from "../declaration/event.ts";
+import { listensTo } from "../declaration/receiver.ts";
+import type { OnDead } from "../declaration/receiver_options.ts";
 import {
   type Declaration,
   type DeclarationRecord,
@@ -15,9 +15,9 @@ import {
   type LastAnnouncement,
   LISTING,
   type Profile,
-} from "../../storage/contract/applications.ts";
-import type { Instant } from "../../util/instant.ts";
-import { storesTestData } from "../../util/test_mode.ts";
+} from "../storage/contract/applications.ts";
+import type { Instant } from "../util/instant.ts";
+import { storesTestData } from "../util/test_mode.ts";
 
 /** A profile, as some process last recorded it. */
 export interface StoredProfile extends Profile {

@@ -4,7 +4,7 @@ import type { Tx } from "../declaration/context.ts";
 import { type DeliveryTarget, deliveryTarget } from "../firing/target.ts";
 import { commitWatcherOf } from "../firing/commit_watcher.ts";
 import { rejectUnknownOptions } from "../util/validation.ts";
-import type { DeliveryCounts } from "./completer/completer.ts";
+import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { deliverDue } from "./deliver_pending.ts";
 import { workerName } from "../util/worker_name.ts";
 import { isShown, writeRecord } from "../util/console_log.ts";

@@ -1,4 +1,4 @@
-import { type Declarant, declarationsOf, DECLARE_EVERY_MS } from "../operations/shared/declarations.ts";
+import { type Declarant, declarationsOf, DECLARE_EVERY_MS } from "./declarations.ts";
 import type { Core, Role } from "../core.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";

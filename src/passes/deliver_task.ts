@@ -7,10 +7,11 @@ import type { DeliveryRecord } from "../storage/contract/records.ts";
 import { workerName } from "../util/worker_name.ts";
 import { statusOfOne } from "./deliver_one.ts";
 import { withHousekeeping } from "../firing/keep_alive.ts";
-import { DeliveryPipeline } from "./pipeline.ts";
-import { localSlotsOf } from "./limits/local_slots.ts";
-import { isInTaskQueue, recordQueuePosition } from "./attempt/queued_task.ts";
+import { DeliveryPipeline } from "../delivery/pipeline.ts";
+import { localSlotsOf } from "../delivery/limits/local_slots.ts";
+import { isInTaskQueue, recordQueuePosition } from "../delivery/attempt/queued_task.ts";
 import { withOutboxName } from "../util/outbox_name.ts";
+import { startUpkeep } from "../maintenance/tasks.ts";
 
 const log = logger(["delivery"]);
 
@@ -69,7 +70,7 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
     return null;
   }
   // Announces this worker's receivers and reopens their orphans, in the background.
-  core.startUpkeep();
+  startUpkeep(core);
   const status = mayTake(core, message, row) ? await takeAndRun(core, message, row, options) : undefined;
   if (status !== undefined) return status;
   if (isForeign) throw wrongOutbox(outbox);

@@ -4,8 +4,8 @@ import type { Outbox } from "../core.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { logger } from "../util/log.ts";
 import { workerName } from "../util/worker_name.ts";
-import type { DeliveryCounts } from "./completer/completer.ts";
-import { DeliveryPipeline } from "./pipeline.ts";
+import type { DeliveryCounts } from "../delivery/completer/completer.ts";
+import { DeliveryPipeline } from "../delivery/pipeline.ts";
 
 const log = logger(["delivery"]);
 

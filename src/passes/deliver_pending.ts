@@ -3,24 +3,27 @@ import { type Duration, optional } from "../util/duration.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
 import type { Core, Outbox } from "../core.ts";
-import type { DeliveryCounts } from "./completer/completer.ts";
-import { type LaneSelection, receiversOf, requireLane, servesLane, servesOrphans } from "./lanes.ts";
+import type { DeliveryCounts } from "../delivery/completer/completer.ts";
+import { type LaneSelection, receiversOf, requireLane, servesLane, servesOrphans } from "../delivery/lanes.ts";
 import { DEFAULT_LANE } from "../declaration/lanes.ts";
-import { DeliveryPipeline, type DeliveryPipelineOptions } from "./pipeline.ts";
-import { Suspensions } from "./breaker/suspensions.ts";
+import { DeliveryPipeline, type DeliveryPipelineOptions } from "../delivery/pipeline.ts";
+import { Suspensions } from "../delivery/breaker/suspensions.ts";
 import { type DeliveryTarget, inTarget } from "../firing/target.ts";
 import { workerName } from "../util/worker_name.ts";
-import type { PlannedClaim } from "./admission/policy.ts";
-import type { ClaimResult } from "./fetcher/fetcher.ts";
-import { assignOrderKeys } from "./fetcher/missing_order_keys.ts";
-import { orphanReopenerOf } from "./orphan_reopener.ts";
-import { clampedConcurrency } from "./concurrency.ts";
-import { findCycle } from "./executor/durable_cycles.ts";
+import type { PlannedClaim } from "../delivery/admission/policy.ts";
+import type { ClaimResult } from "../delivery/fetcher/fetcher.ts";
+import { assignOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
+import { orphanReopenerOf } from "../delivery/orphan_reopener.ts";
+import { clampedConcurrency } from "../delivery/concurrency.ts";
+import { findCycle } from "../delivery/executor/durable_cycles.ts";
 import { ChainCounts } from "../firing/chain_counts.ts";
-import { deliveryStateOf } from "./state.ts";
+import { deliveryStateOf } from "../delivery/state.ts";
 import { realTimers } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { completesWithin, untilAborted } from "../util/timeout.ts";
+import { startUpkeep } from "../maintenance/tasks.ts";
+import { missedEventWatchOf } from "../maintenance/missed_events.ts";
+import { trackWrite } from "../util/background.ts";
 
 const log = logger(["delivery"]);
 
@@ -223,8 +226,8 @@ class DeliveryPass {
     const { orphanAfterMs, stop } = this.#request;
     // A drain announces nothing, so that the next drain may orphan at once.
     if (orphanAfterMs <= 0) return await orphanReopenerOf(core).reopen(core.registry.durableKeys);
-    core.startUpkeep();
-    const reopening = core.reopenBeforeClaim();
+    startUpkeep(core);
+    const reopening = orphanReopenerOf(core).beforeClaim();
     if (reopening !== undefined) await (stop ? untilAborted(reopening, stop) : reopening);
   }
 
@@ -312,8 +315,9 @@ async function searchForMissedEvents(
   stop: AbortSignal | undefined,
 ): Promise<void> {
   if (within || stop?.aborted) return;
-  const searching = core.searchAfterPass(Object.keys(counts).length > 0);
+  const searching = missedEventWatchOf(core).afterPass(Object.keys(counts).length > 0, core.closing);
   if (searching === undefined) return;
+  trackWrite(core, searching);
   await waitBriefly(searching, stop);
 }
 

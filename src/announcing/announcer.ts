@@ -1,13 +1,24 @@
-import type { Role } from "../core.ts";
-import type { OrphanReopener } from "../delivery/orphan_reopener.ts";
+import type { Core, Role } from "../core.ts";
 import { DatabaseUnreachable } from "../errors.ts";
-import { trackInBackground } from "../util/background.ts";
 import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { Announcement, Backend } from "../storage/contract/backend.ts";
-import type { Declarer } from "./declarer.ts";
+import { Declarer } from "./declarer.ts";
+import type { Declarant } from "./declarations.ts";
+import { stateOf } from "../util/resettable_state.ts";
+import { ROUTER_KEY } from "../storage/contract/routing.ts";
 
 const log = logger(["firing"]);
+
+/** What an announcer reads of its outbox. */
+type Source = Declarant & Pick<Core, "storage" | "clock">;
+
+const createAnnouncer = (source: Source): Announcer => new Announcer(source);
+
+/** The announcer of an outbox. */
+export function announcerOf(source: Source): Announcer {
+  return stateOf(source, createAnnouncer);
+}
 
 /**
  * Regularly records in the database which receivers this process lists. Operators see these announcements, and relays
@@ -20,44 +31,24 @@ export class Announcer {
   readonly #orphanAfterMs: number;
   readonly #clock: Clock;
   readonly #declarer: Declarer;
-  readonly #reopener: OrphanReopener;
   readonly #attemptedAt: Record<Role, number> = { fires: -Infinity, delivers: -Infinity };
   /** When the current unbroken series of announcements began. All times are monotonic. */
   #since: number | undefined;
   #lastAt = -Infinity;
 
-  constructor(
-    storage: Backend,
-    announcement: Announcement,
-    orphanAfterMs: number,
-    clock: Clock,
-    declarer: Declarer,
-    reopener: OrphanReopener,
-  ) {
+  constructor(source: Source) {
+    const { storage, identity, registry, settings, clock } = source;
     this.#storage = storage;
-    this.#announcement = announcement;
-    this.#orphanAfterMs = orphanAfterMs;
+    this.#announcement = registry.isPlainProducer
+      ? { app: ROUTER_KEY, release: "", receivers: [ROUTER_KEY] }
+      : { ...identity, receivers: registry.durableKeys };
+    this.#orphanAfterMs = settings.orphanAfterMs;
     this.#clock = clock;
-    this.#declarer = declarer;
-    this.#reopener = reopener;
+    this.#declarer = new Declarer(source);
   }
 
-  /** Announces for a relay. Then, in the background, reopens its orphans and declares if that is due. */
-  async announce(background: Set<Promise<void>>): Promise<void> {
-    const announcement = this.#announce("delivers");
-    trackInBackground(background, this.#reopener.reopenAfter(announcement));
-    const declaration = this.#declareIfDue(announcement, "delivers");
-    if (declaration !== undefined) trackInBackground(background, declaration);
-    await announcement;
-  }
-
-  /** Announces and reopens if a claim must wait for that; see `OrphanReopener.beforeClaim`. */
-  beforeClaim(): Promise<void> | undefined {
-    return this.#reopener.beforeClaim(() => this.#announce("delivers"));
-  }
-
-  /** Returns the receivers that may have orphans, if this process delivers. */
-  async #announce(role: Role): Promise<readonly string[]> {
+  /** Announces now. Returns the receivers that may have orphans, if this process delivers. */
+  async announce(role: Role): Promise<readonly string[]> {
     // An announcement for a fire does not look for orphans, so it cannot stand in for the other kind.
     this.#attemptedAt[role] = this.#attemptedAt.fires = this.#clock.monotonic();
     let withOrphans: readonly string[];
@@ -84,13 +75,20 @@ export class Announcer {
     return this.#since === undefined ? 0 : this.#lastAt - this.#since;
   }
 
-  /** Announces, with any reopening, and declares, each if due. Returns undefined if neither is. Failures are only logged. */
-  announceIfDue(role: Role): Promise<"done" | "unreachable"> | undefined {
+  /**
+   * Announces and declares, each if due. Returns undefined if neither is. Failures are only logged.
+   *
+   * @param reopenAfter gets the result of `announce`, and is awaited too
+   */
+  announceIfDue(
+    role: Role,
+    reopenAfter?: (announcement: Promise<readonly string[]>) => Promise<void>,
+  ): Promise<"done" | "unreachable"> | undefined {
     // An announcement protects rows only for `orphanAfter`, so it is repeated well before then.
     const isDue = this.#clock.monotonic() - this.#attemptedAt[role] >= this.#orphanAfterMs / 3;
-    const announcement = isDue ? this.#announce(role) : undefined;
-    const reopening = announcement && role === "delivers" ? this.#reopener.reopenAfter(announcement) : undefined;
-    const declaration = this.#declareIfDue(announcement, role);
+    const announcement = isDue ? this.announce(role) : undefined;
+    const reopening = announcement && reopenAfter?.(announcement);
+    const declaration = this.declareIfDue(announcement, role);
     if (announcement === undefined && declaration === undefined) return undefined;
     return Promise.all([announcement, declaration, reopening]).then(() => "done", (error) => {
       log.debug("could not announce the receivers ({error})", { error: errorType(error) });
@@ -98,7 +96,8 @@ export class Announcer {
     });
   }
 
-  #declareIfDue(announcement: Promise<unknown> | undefined, role: Role): Promise<void> | undefined {
+  /** Declares after an announcement; see `Declarer.declareAfter`. Returns undefined if that is not due. */
+  declareIfDue(announcement: Promise<unknown> | undefined, role: Role): Promise<void> | undefined {
     return this.#declarer.isDue(role) ? this.#declarer.declareAfter(announcement, role) : undefined;
   }
 }
