@@ -21,7 +21,8 @@ it("reads all three HTTP date forms as GMT in any time zone", () => {
 });
 
 it("ignores an invalid Retry-After", () => {
-  for (const value of ["", "-5", "soon 1", "Sun, 06 Foo 1994 08:49:37 GMT", "Sun Nov  6 25:49:37 1994"]) {
+  const dates = ["Sun, 06 Foo 1994 08:49:37 GMT", "Sun Nov  6 25:49:37 1994", "Sun, 06 Nov 1994 08:49:37"];
+  for (const value of ["", "-5", "soon 1", ...dates]) {
     assert.equal(retryAfterSeconds(new Headers({ "retry-after": value })), undefined, value);
   }
 });
