@@ -85,10 +85,8 @@ export function decodeData(bytes: Uint8Array, contentType: unknown, fromDoubles:
 }
 
 function decodeText(bytes: Uint8Array, charset: string): string {
-  // TextDecoder follows browsers: it reads Latin-1 and ASCII as Windows-1252, and all UTF-16 as little-endian.
-  if (/^(?:iso[-_]?8859-1|latin-?1)$/i.test(charset)) return Buffer.from(bytes).toString("latin1");
-  let encoding = charset;
-  if (/^(?:us-)?ascii$/i.test(charset)) encoding = "utf-8";
+  // TextDecoder follows browsers, which would garble UTF-8 that is labelled ASCII, and big-endian UTF-16.
+  let encoding = /^(?:us-)?ascii$/i.test(charset) ? "utf-8" : charset;
   const usesBom = /^utf-16$/i.test(charset);
   if (usesBom) encoding = bytes[0] === 0xff && bytes[1] === 0xfe ? "utf-16le" : "utf-16be";
   try {
@@ -101,11 +99,11 @@ function decodeText(bytes: Uint8Array, charset: string): string {
 
 /** Decodes base64 or base64url. `Buffer` alone would skip invalid characters and stop at inner padding. */
 export function decodeBase64(encoded: unknown): Uint8Array {
-  if (typeof encoded === "string") {
-    const digits = encoded.replace(/\s/g, "").replace(/==?$/, "");
-    if (!/[^\w+/-]/.test(digits) && digits.length % 4 !== 1) return Buffer.from(digits, "base64");
+  try {
+    return Buffer.from(atob((encoded as string).replaceAll("-", "+").replaceAll("_", "/")), "latin1");
+  } catch {
+    throw new DecodeError("unparseable", "its data is not valid base64");
   }
-  throw new DecodeError("unparseable", "its data is not valid base64");
 }
 
 /** A broker's key, id or header as text. Binary values become `base64:…`, so that different keys stay different. */
