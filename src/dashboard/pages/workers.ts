@@ -23,7 +23,7 @@ export async function workersPage(context: PageContext): Promise<Page> {
       "Run the migrations, and grant this role select on the table heartbeats. A storage wrapper must forward heartbeats.",
     )
     : workers.length === 0
-    ? empty("No heartbeats", "A worker appears five seconds after it starts. Releases up to 0.2.0 never do.")
+    ? empty("No heartbeats", "A worker appears five seconds after it starts.")
     : table(COLUMNS, workers.map((worker) => cellsOf(context, worker)));
   return {
     title: "Workers",
