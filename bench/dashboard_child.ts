@@ -25,7 +25,11 @@ if (kind === "page") await load("?page=workers");
 const times: number[] = [];
 while (times.length < Number(rounds)) {
   const start = performance.now();
-  console.log(await (kind === "page" ? load(`?page=${text}`) : relay(text.split(" "), { app: outbox })));
+  console.log(
+    await (kind === "page"
+      ? load(`?page=${text}`)
+      : relay(text.split(" "), { load: () => Promise.resolve({ outbox }) })),
+  );
   times.push(performance.now() - start);
 }
 console.log(JSON.stringify({ ms: median(times), megabytes: peakMegabytes() }));

@@ -23,7 +23,7 @@ const app = Object.fromEntries(
 for (const outbox of Object.values(app)) await outbox.storage.migrate();
 
 const port = await freePort();
-void relay(["run", "--host", "127.0.0.1", "--port", `${port}`], { app });
+void relay(["run", "--host", "127.0.0.1", "--port", `${port}`], { load: () => Promise.resolve({ outboxes: app }) });
 const get = (path: string) => fetch(`http://127.0.0.1:${port}${path}`).then((response) => response.text());
 const runningRelays = async () => (await get("/livez").catch(() => "")).split('"upkeep"').length - 1;
 await waitFor(async () => await runningRelays() === names.length, { what: "every relay", everyMs: 500 });

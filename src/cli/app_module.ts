@@ -74,11 +74,6 @@ export async function buildOutbox(make: Function, storage: Storage, name: string
     warnOfUnreadFiles();
     throw new Error(`Cannot use the application "${name}": its function threw`, { cause: error });
   }
-  if (Object(made)[Symbol.toStringTag] === "Module") {
-    throw new Error(
-      `Cannot use the application "${name}": its function returned a module; pass such a function to relay() as load`,
-    );
-  }
   return requireOutbox(made, name);
 }
 

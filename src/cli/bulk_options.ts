@@ -4,7 +4,6 @@ import { optional } from "@optique/core/modifiers";
 import type { Parser } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
-import type { Outbox } from "../core.ts";
 import type { RequeueDeadOptions } from "../operations/recover/requeue.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "./ids.ts";
 import {
@@ -63,9 +62,9 @@ export function reasonOption(): Parser<"sync", string, unknown> {
 }
 
 /** Converts the filters and limit to an operation's options. Reads ids from stdin if asked to. */
-export async function selectionOf(outbox: Outbox, args: Omit<BulkArguments, "rate">): Promise<RequeueDeadOptions> {
+export async function selectionOf(args: Omit<BulkArguments, "rate">): Promise<RequeueDeadOptions> {
   const { target, fingerprint, limit } = args;
-  const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(outbox, args.deliveryIds);
+  const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(args.deliveryIds);
   return definedOptions({ receivers: nonEmpty(args.receivers), target, deliveryIds, fingerprint, limit });
 }
 

@@ -9,7 +9,7 @@ import process from "node:process";
 import { shellWord } from "../util/command_line.ts";
 import { mayRead, maySet, readVariable } from "../util/environment.ts";
 import { decodeText } from "./decode_text.ts";
-import { type EnvFile, expandAsBun, expandVariables, parseEnvFile } from "./env_syntax.ts";
+import { type EnvFile, expandAsBun, type Expanded, expandVariables, parseEnvFile } from "./env_syntax.ts";
 import { UsageError } from "./exit_codes.ts";
 import { printNotice } from "./output.ts";
 
@@ -17,17 +17,13 @@ const SELECTS_DATABASE = /^(DATABASE_URL|OWED_SCHEMA|OWED_PREFIX|TURSO_AUTH_TOKE
 /** Drivers connect by these when an application passes them no URL. */
 const POSTGRES_ADDRESS = ["PGHOST", "PGDATABASE"];
 
-/** The variables that `--env-file` changed, each with the value that it had before. */
-export type LoadedVariables = ReadonlyMap<string, string | undefined>;
-
 let hasNamedFiles = false;
 
 /** Sets the variables that the environment lacks. Later files override earlier ones. */
-export function loadEnvFiles(paths: readonly string[]): LoadedVariables {
+export function loadEnvFiles(paths: readonly string[]): void {
   hasNamedFiles = paths.length > 0;
-  if (hasNamedFiles) return loadNamedFiles(paths);
-  if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
-  return new Map();
+  if (hasNamedFiles) loadNamedFiles(paths);
+  else if (isBunAsNode() && conventionalFiles().length > 0) loadBunFiles();
 }
 
 /** Warns if an application that opens its own database was loaded without the URL in its environment file. */
@@ -62,23 +58,21 @@ export function fileNamingDatabase(): string | undefined {
   return conventionalFiles().find(({ variables }) => variables.get("DATABASE_URL"))?.path;
 }
 
-function loadNamedFiles(paths: readonly string[]): LoadedVariables {
+function loadNamedFiles(paths: readonly string[]): void {
   // Bun has already put its own files into the environment. They must not override a file that the user named.
   const preloaded = hasBunLoadedFiles() ? conventionalFiles() : [];
   const inherited = (name: string): string | undefined => {
     const value = readVariable(name);
     return preloaded.some(({ variables }) => variables.get(name) === value) ? undefined : value;
   };
-  let variables = new Map<string, string>();
+  let variables = new Map<string, Expanded>();
   for (const path of paths) {
     variables = new Map([...variables, ...expandVariables(readNamedFile(path), inherited, variables)]);
   }
-  const changed = new Map<string, string | undefined>();
-  for (const [name, value] of variables) {
-    const previous = readVariable(name);
-    if (previous === value) continue;
+  for (const [name, { value, isIncomplete }] of variables) {
+    if (readVariable(name) === value) continue;
     if (maySet(name) && !inherited(name)) {
-      changed.set(name, previous);
+      if (isIncomplete) reportIncomplete(name, value);
       process.env[name] = value;
     } else if (selectsDatabase(name, value)) {
       const reason = maySet(name) ? "is already set" : "is not covered by Deno's --allow-env";
@@ -86,11 +80,19 @@ function loadNamedFiles(paths: readonly string[]): LoadedVariables {
     }
   }
   for (const file of preloaded) warnOfRemainingSettings(file, variables);
-  return changed;
+}
+
+/** Another variable may be a template that the application fills, or one that it never reads. */
+function reportIncomplete(name: string, value: string): void {
+  // The reference itself may be part of a password.
+  const problem = `${name} in --env-file has a \${...} that names no variable that is set; set that variable, or put ` +
+    `the value in single quotes to keep it as written`;
+  if (selectsDatabase(name, value)) throw new UsageError(`Cannot choose a database: ${problem}`);
+  printNotice(`owed: warning: ${problem}`);
 }
 
 /** Warns if a file that Bun loaded still has a say in the database, because the named files do not override it. */
-function warnOfRemainingSettings({ path, variables }: ConventionalFile, named: ReadonlyMap<string, string>): void {
+function warnOfRemainingSettings({ path, variables }: ConventionalFile, named: ReadonlyMap<string, unknown>): void {
   const remaining = [...variables]
     .filter(([name, value]) => !named.has(name) && readVariable(name) === value && selectsDatabase(name, value))
     .map(([name]) => name);
@@ -107,14 +109,15 @@ function selectsDatabase(name: string, value: string): boolean {
 }
 
 function readNamedFile(path: string): EnvFile {
-  let file: EnvFile;
+  let bytes: Uint8Array;
   try {
-    file = readEnvFile(path);
+    bytes = readFileSync(path);
   } catch (error) {
     throw new UsageError(`Cannot read --env-file ${path}: ${(error as Error).message}`);
   }
+  const file = parseEnvFile(decodeText(bytes, `--env-file ${path}`));
   if (file.assignments.size === 0 && file.malformedLines.length > 0) {
-    throw new UsageError(`Cannot use --env-file ${path}: expected lines of the form NAME=value`);
+    throw new UsageError(`Cannot use --env-file ${path}: expected UTF-8 lines of the form NAME=value`);
   }
   // The line itself may hold a secret.
   for (const line of file.malformedLines) {
@@ -166,17 +169,19 @@ interface ConventionalFile {
 /** The readable files that Bun and most frameworks load, highest priority first. */
 function conventionalFiles(): ConventionalFile[] {
   const mode = readVariable("NODE_ENV") || "development";
-  const expand = hasBunLoadedFiles() ? expandAsBun : expandVariables;
   return [`.env.${mode}.local`, ".env.local", `.env.${mode}`, ".env"].filter(mayRead).flatMap((path) => {
     try {
       // Secret managers mount named pipes, where a read would block.
-      return statSync(path).isFile() ? { path, variables: expand(readEnvFile(path), readVariable) } : [];
+      return statSync(path).isFile() ? { path, variables: variablesIn(path) } : [];
     } catch {
       return []; // the user did not ask for this file
     }
   });
 }
 
-function readEnvFile(path: string): EnvFile {
-  return parseEnvFile(decodeText(readFileSync(path)));
+function variablesIn(path: string): ReadonlyMap<string, string> {
+  // Not `decodeText`: the runtime loads a file with invalid bytes too.
+  const file = parseEnvFile(new TextDecoder().decode(readFileSync(path)));
+  if (hasBunLoadedFiles()) return expandAsBun(file, readVariable);
+  return new Map(expandVariables(file, readVariable).entries().map(([name, { value }]) => [name, value]));
 }

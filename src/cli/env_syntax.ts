@@ -1,8 +1,8 @@
 /**
- * Parses environment files. `parseEnv` of `node:util` differs between runtimes, skips malformed lines silently, and on
- * Node and Deno takes the next line as the value of `NAME= `.
+ * Reads environment files with the runtime's parser, and expands their references.
  * @module
  */
+import { parseEnv } from "node:util";
 
 /** A variable's value as written, without its quotes. */
 export interface Assignment {
@@ -15,38 +15,39 @@ export interface Assignment {
 export interface EnvFile {
   /** The last assignment to each name. */
   readonly assignments: ReadonlyMap<string, Assignment>;
-  /** The numbers of the lines that are not assignments, comments or blank. */
+  /** The numbers of the lines that the parser skipped, other than comments and blank lines. */
   readonly malformedLines: readonly number[];
 }
 
-const SPACE = /[^\S\n]/.source;
-const NAME = `(?:export${SPACE}+)?(?<name>[\\w.-]+)`;
-// Only quoted values may span lines or contain "#".
-const VALUE = /"(?<double>(?:\\"|[^"])*)"|'(?<single>[^']*)'|`(?<backtick>[^`]*)`|(?<bare>[^\s"'`#][^#\n]*)/.source;
-const LINE = new RegExp(
-  `${SPACE}*(?:${NAME}${SPACE}*=${SPACE}*(?:(?:${VALUE})${SPACE}*)?)?(?:#[^\\n]*)?\\n|(?<malformed>[^\\n]*\\n)`,
-  "g",
-);
-
 /** Reads lines of the form `NAME=value`, with comments, quotes, `export` and any line ending. */
-export function parseEnvFile(text: string): EnvFile {
+export function parseEnvFile(saved: string): EnvFile {
+  // Without the trimming, Node and Deno take the next line as the value of `NAME= `.
+  const lines = saved.split(/\r*\n|\r/).map((line) => line.trimEnd());
+  const text = lines.join("\n");
   const assignments = new Map<string, Assignment>();
-  const malformedLines: number[] = [];
-  let line = 1;
-  for (const match of `${text.replace(/\r\n?/g, "\n")}\n`.matchAll(LINE)) {
-    const { name, double, single, backtick, bare, malformed } = match.groups!;
-    if (malformed !== undefined) malformedLines.push(line);
-    if (name !== undefined) {
-      const value = double?.replaceAll("\\n", "\n") ?? single ?? backtick ?? bare?.trimEnd() ?? "";
-      assignments.set(name, { value, isLiteral: single !== undefined });
-    }
-    line += match[0].split("\n").length - 1;
+  for (const [name, value = ""] of Object.entries(parseEnv(text))) {
+    const isWrittenAs = (written: string): boolean =>
+      new RegExp(`(^|\\s)${RegExp.escape(name)}\\s*=\\s*${RegExp.escape(written)}`).test(text);
+    const hasOpenQuote = /^["'`]/.test(value) && isWrittenAs(value);
+    if (/^[\w.-]+$/.test(name) && !hasOpenQuote) assignments.set(name, { value, isLiteral: isWrittenAs(`'${value}'`) });
   }
-  return { assignments, malformedLines };
+  // The parser skips lines silently, and a lost OWED_SCHEMA would select other tables.
+  const continued = new Set(assignments.values().flatMap(({ value }) => value.split("\n").slice(1)));
+  const isRead = (line: string): boolean =>
+    /^\s*(#|$)/.test(line) || assignments.has(/^\s*(?:export +)?([\w.-]+)\s*[=:]/.exec(line)?.[1] ?? "") ||
+    continued.has(line) || continued.has(line.replace(/["'`]\s*(#.*)?$/, ""));
+  return { assignments, malformedLines: lines.flatMap((line, index) => isRead(line) ? [] : index + 1) };
+}
+
+/** A variable's value after expansion. */
+export interface Expanded {
+  readonly value: string;
+  /** Whether a `${...}` was left as written, because it names no variable that is set. */
+  readonly isIncomplete: boolean;
 }
 
 /**
- * Returns a file's variables, with `${NAME}` expanded. Unknown names are left as written.
+ * Returns a file's variables, with `${NAME}` expanded.
  *
  * @param inherited looks a name up in the environment, which wins over the file
  * @param earlier the variables of earlier files
@@ -54,16 +55,21 @@ export function parseEnvFile(text: string): EnvFile {
 export function expandVariables(
   { assignments }: EnvFile,
   inherited: (name: string) => string | undefined,
-  earlier: ReadonlyMap<string, string> = new Map(),
-): Map<string, string> {
-  const expand = (name: string, outer: readonly string[]): string | undefined => {
+  earlier: ReadonlyMap<string, Expanded> = new Map(),
+): Map<string, Expanded> {
+  const expand = (name: string, outer: readonly string[]): Expanded | undefined => {
     const assignment = assignments.get(name);
     if (assignment === undefined || outer.includes(name)) return earlier.get(name);
-    if (assignment.isLiteral) return assignment.value;
-    return assignment.value.replace(
-      /\$\{(\w+)\}/g,
-      (reference, inner) => inherited(inner) || (expand(inner, [...outer, name]) ?? reference),
-    );
+    let isIncomplete = false;
+    const resolve = (reference: string, inner: string): string => {
+      const set = /^\w+$/.test(inner) && inherited(inner);
+      if (set) return set;
+      const found = expand(inner, [...outer, name]);
+      isIncomplete ||= found?.isIncomplete ?? true;
+      return found?.value ?? reference;
+    };
+    const value = assignment.isLiteral ? assignment.value : assignment.value.replace(/\$\{([^}]+)\}/g, resolve);
+    return { value, isIncomplete };
   };
   return new Map(assignments.keys().map((name) => [name, expand(name, [])!]));
 }

@@ -6,8 +6,6 @@ import { string, type ValueParser } from "@optique/core/valueparser";
 import process from "node:process";
 import { buffer } from "node:stream/consumers";
 import { stripVTControlCharacters } from "node:util";
-import type { Outbox } from "../core.ts";
-import { unknownIds } from "../operations/inspect/lookups.ts";
 import { isDeliveryId } from "../storage/contract/keys.ts";
 import { isEventId } from "../util/uuid.ts";
 import { decodeText } from "./decode_text.ts";
@@ -67,10 +65,8 @@ export async function eventIdsOf(named: readonly string[]): Promise<string[]> {
 }
 
 /** Returns the delivery ids, expanding `-` from stdin. */
-export async function deliveryIdsOf(outbox: Outbox, named: readonly string[]): Promise<string[]> {
-  const unknown = async (deliveryIds: readonly string[]): Promise<readonly string[]> =>
-    (await unknownIds(outbox, { eventIds: [], deliveryIds })).deliveries;
-  return await allOf(named, { ...DELIVERY, unknown });
+export async function deliveryIdsOf(named: readonly string[]): Promise<string[]> {
+  return await allOf(named, DELIVERY);
 }
 
 function idValue({ metavar: name, expected, is }: IdKind, { allowsStdin = true } = {}): ValueParser<"sync", string> {
@@ -93,7 +89,8 @@ function normalized(id: string): string {
 async function allOf(named: readonly string[], kind: IdKind): Promise<string[]> {
   const ids = named.filter((id) => id !== STANDARD_INPUT).map(normalized);
   if (ids.length === named.length) return ids;
-  const read = await parseIdList(stripVTControlCharacters(decodeText(await buffer(process.stdin))), kind);
+  const input = decodeText(await buffer(process.stdin), "the standard input");
+  const read = parseIdList(stripVTControlCharacters(input), kind);
   if (read.length === 0) printNotice("owed: the standard input has no ids");
   return [...ids, ...read];
 }

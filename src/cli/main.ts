@@ -20,8 +20,8 @@ export async function main(args: readonly string[], builtIn: BuiltIn = {}): Prom
     if (oldRuntime !== undefined) throw new UsageError(oldRuntime);
     const { envFiles, outboxes, line } = extractCommonOptions(args);
     checkBuiltIn(builtIn);
-    const loaded = line[0] === "completion" ? new Map() : loadEnvFiles(envFiles);
-    setCommonOptions({ builtIn, wanted: outboxes, envFiles, loaded });
+    if (line[0] !== "completion") loadEnvFiles(envFiles);
+    setCommonOptions({ builtIn, wanted: outboxes, envFiles });
     logLevel(); // validates OWED_LOG before any work starts
     return await execute(line);
   } catch (error) {
@@ -31,14 +31,10 @@ export async function main(args: readonly string[], builtIn: BuiltIn = {}): Prom
 
 /** Bun and `deno run` do not check types, and a misspelled option would leave the command without its application. */
 function checkBuiltIn(builtIn: BuiltIn): void {
-  const { app, load } = builtIn;
-  const isEmpty = typeof builtIn === "object" && !("then" in builtIn) &&
-    Object.keys(builtIn).every((key) => key === "app" || key === "load");
-  if (load === undefined && (app !== undefined || isEmpty)) return;
-  if (typeof load === "function" && app === undefined) return;
-  throw new UsageError(
-    'Cannot use the options of relay(): expected either { load: () => import("./outbox.ts") } or { app: outbox }',
-  );
+  const hasOnlyLoad = typeof builtIn === "object" && !("then" in builtIn) &&
+    Object.keys(builtIn).every((key) => key === "load");
+  if (hasOnlyLoad && (builtIn.load === undefined || typeof builtIn.load === "function")) return;
+  throw new UsageError('Cannot use the options of relay(): expected { load: () => import("./outbox.ts") }');
 }
 
 async function execute(line: readonly string[]): Promise<number> {

@@ -10,7 +10,7 @@ import { type Receiver, receiver } from "../declaration/receiver.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { createOutbox } from "../outbox.ts";
 import { type AppModule, buildOutbox, isAnyOutbox, isRecord, loadModule, nameOf, requireOutbox } from "./app_module.ts";
-import { fileNamingDatabase, type LoadedVariables } from "./env_files.ts";
+import { fileNamingDatabase, warnOfUnloadedUrl } from "./env_files.ts";
 import { type ExampleShop, hasShopFile, loadExampleShop, openShopFile, requireOnlyShopData } from "./example_shop.ts";
 import { UsageError } from "./exit_codes.ts";
 import { importApp } from "./import_app.ts";
@@ -18,7 +18,7 @@ import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
-import { checkOwnDatabases, namespaceOf, warnOfLateVariables, warnOfUnusedNamespace } from "./unused_settings.ts";
+import { namespaceOf, warnOfUnusedNamespace } from "./unused_settings.ts";
 import process from "node:process";
 import { MODULE_PLACEHOLDER, setInvocation } from "../util/command_line.ts";
 
@@ -69,8 +69,6 @@ export interface AppRequest {
 
 /** The application that a custom entry point uses when the command line names none. */
 export interface BuiltIn {
-  /** An application that the entry point has imported already. */
-  readonly app?: unknown;
   /** Imports the application's module. */
   readonly load?: (() => Promise<unknown>) | undefined;
 }
@@ -82,11 +80,9 @@ interface CommonOptions {
   readonly wanted: readonly string[];
   /** The paths given with `--env-file`. */
   readonly envFiles: readonly string[];
-  /** What those files set. */
-  readonly loaded: LoadedVariables;
 }
 
-let common: CommonOptions = { builtIn: {}, wanted: [], envFiles: [], loaded: new Map() };
+let common: CommonOptions = { builtIn: {}, wanted: [], envFiles: [] };
 
 /** Sets the options for the commands that follow. */
 export function setCommonOptions(options: CommonOptions): void {
@@ -109,7 +105,7 @@ export async function openApp(request: AppRequest): Promise<App> {
  * @throws {UsageError | Error} if the module is missing, throws, or exports no outbox
  */
 export async function openApps(request: AppRequest, needsOne = false): Promise<Apps> {
-  const { fallback, isOffline = false } = request;
+  const { fallback } = request;
   const { wanted, envFiles } = common;
   const app = withoutPlaceholder(request.app);
   const isUnnamed = app === undefined && !hasBuiltIn();
@@ -128,25 +124,24 @@ export async function openApps(request: AppRequest, needsOne = false): Promise<A
   if (typeof exported === "function") return alone(await openFunction(module, name, isUnnamed, request));
   if (!isRecord(exported)) {
     const opened = alone(ownApp(requireOutbox(exported, name), name));
-    await checkSettings([opened.apps[0]!.outbox], isOffline);
+    warnOfUnusedSettings([opened.apps[0]!.outbox]);
     return opened;
   }
   const keys = choose(Object.keys(exported), name, needsOne);
   for (const member of Object.values(exported).filter(isAnyOutbox)) requireOutbox(member, name);
   listOutboxes(exported, `use the application "${name}"`);
-  // `DATABASE_URL` may be meant for an outbox that `--outbox` leaves out.
-  await checkSettings(Object.values(exported), isOffline);
+  // A setting may be meant for an outbox that `--outbox` leaves out.
+  warnOfUnusedSettings(Object.values(exported));
   return { apps: keys.map((key) => ownApp(exported[key]!, `${name} (${key})`)), isRecord: wanted.length !== 1 };
 }
 
 function hasBuiltIn(): boolean {
-  return common.builtIn.app !== undefined || common.builtIn.load !== undefined;
+  return common.builtIn.load !== undefined;
 }
 
 /** Loads the module at this path or URL, or else the built-in one. */
 async function moduleOf(app: string | undefined, name: string): Promise<AppModule> {
-  const { app: exported, load } = common.builtIn;
-  if (app === undefined) return load === undefined ? { exported } : await loadModule(load, name);
+  if (app === undefined) return await loadModule(common.builtIn.load!, name);
   const url = urlOf(app);
   return await loadModule(() => importApp(url), name);
 }
@@ -171,14 +166,9 @@ function noDatabase(alternative = ""): UsageError {
   return new UsageError(`Cannot choose a database: DATABASE_URL is not set; ${remedy}${alternative}`);
 }
 
-/** What `--env-file` set after the entry point had imported its application. A named module may be that same one. */
-function lateVariables(): LoadedVariables {
-  return common.builtIn.app === undefined ? new Map() : common.loaded;
-}
-
 /** Reports the settings that do not reach outboxes that opened their own database. */
-async function checkSettings(outboxes: readonly Outbox[], isOffline: boolean): Promise<void> {
-  await checkOwnDatabases(outboxes, lateVariables(), isOffline);
+function warnOfUnusedSettings(outboxes: readonly Outbox[]): void {
+  warnOfUnloadedUrl();
   warnOfUnusedNamespace(outboxes);
 }
 
@@ -197,7 +187,7 @@ async function openFunction(
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
   // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
   if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {
-    await checkSettings([outbox], isOffline);
+    warnOfUnusedSettings([outbox]);
     return ownApp(outbox, name);
   }
   if (configured === undefined && !usesShopFile && (isMigration || !isOffline)) {
@@ -205,8 +195,6 @@ async function openFunction(
     throw noDatabase();
   }
   if (isUnnamed) printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
-  // The storage is right, but the receivers' own clients may have been built from values that are now replaced.
-  warnOfLateVariables([...lateVariables()].flatMap(([name, previous]) => previous ? name : []), opened.address);
   warnOfUnusedNamespace([outbox]);
   const app = appOf(outbox, name, opened, "declared");
   if (tables === undefined) return app;

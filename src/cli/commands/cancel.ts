@@ -67,7 +67,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     const { outbox, label } = app;
     const receivers = nonEmpty(args.receivers);
     const eventIds = nonEmpty(args.eventIds) && await eventIdsOf(args.eventIds);
-    const deliveryIds = nonEmpty(args.deliveryIds) && await deliveryIdsOf(outbox, args.deliveryIds);
+    const deliveryIds = nonEmpty(args.deliveryIds) && await deliveryIdsOf(args.deliveryIds);
     const options = { reason, ...definedOptions({ receivers, target, event, key, eventIds, deliveryIds, limit }) };
     await warnUnknownReceivers(app, receivers);
     const { count: cancelled, skipped, code } = await changeDeliveries(app, args, {

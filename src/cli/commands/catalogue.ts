@@ -115,12 +115,13 @@ async function writeCatalogue(text: string, file: string | undefined, byShell: s
 
 /** @param byShell the command that writes the file */
 async function readCatalogue(file: string, byShell: string): Promise<unknown> {
-  let text: string;
+  let bytes: Uint8Array;
   try {
-    text = decodeText(await readFile(file));
+    bytes = await readFile(file);
   } catch (error) {
     throw new UsageError(`Cannot compare with ${file}: it cannot be read (${(error as { code?: string }).code})`);
   }
+  const text = decodeText(bytes, file);
   try {
     return JSON.parse(text);
   } catch {

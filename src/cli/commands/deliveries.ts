@@ -82,7 +82,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { target, key, eventId, error, fingerprint, since, until, after, onlyIds, json } = args;
   requireChronological(args);
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
-    const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(app.outbox, args.deliveryIds);
+    const deliveryIds = args.deliveryIds.length === 0 ? undefined : await deliveryIdsOf(args.deliveryIds);
     const lists = { statuses: nonEmpty(args.statuses), receivers: nonEmpty(args.receivers), deliveryIds };
     const filters = definedOptions({ ...lists, target, key, eventId, error, fingerprint, since, until, after });
     await warnUnknownReceivers(app, args.receivers);

@@ -42,7 +42,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { reason, status, fingerprint, limit, dryRun, json } = args;
   return await withApp({ app: args.app, fallback: "tables" }, async (app) => {
     const { outbox, label } = app;
-    const selection = await selectionOf(outbox, args);
+    const selection = await selectionOf(args);
     if (isUnfiltered(selection) && status === undefined) {
       throw new UsageError(
         "dismiss requires --fingerprint, --receiver, --target, --delivery-id or --status to select deliveries",

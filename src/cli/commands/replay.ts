@@ -174,7 +174,7 @@ async function ofDeliveries(
   outbox: Outbox,
   { status, fingerprint, since, deliveryIds: named }: Omit<InferValue<typeof parser>, "app">,
 ): Promise<Selection> {
-  const deliveryIds = named.length === 0 ? undefined : await deliveryIdsOf(outbox, named);
+  const deliveryIds = named.length === 0 ? undefined : await deliveryIdsOf(named);
   const filters = definedOptions({ status, fingerprint, since, deliveryIds });
   return {
     ids: { deliveryIds: deliveryIds ?? [] },

@@ -28,7 +28,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { dryRun, json, yes, limit } = args;
   return await withApp({ app: args.app, fallback: "tables", receivers: args.receivers }, async (app) => {
     const { outbox, label } = app;
-    const options = { ...await selectionOf(outbox, args), rate: args.rate };
+    const options = { ...await selectionOf(args), rate: args.rate };
     await requireKnown(app, args.receivers, "requeue what is owed to");
     const flags = { dryRun, yes: yes || !isUnfiltered(options) };
     const { count: requeued, skipped, code } = await changeDeliveries(app, flags, {

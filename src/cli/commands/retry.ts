@@ -40,7 +40,7 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
   const { dryRun, json, yes, includeScheduled } = args;
   return await withApp({ app: args.app, fallback: "tables", receivers: args.receivers }, async (app) => {
     const { outbox, label } = app;
-    const options = { ...await selectionOf(outbox, args), rate: args.rate, includeScheduled };
+    const options = { ...await selectionOf(args), rate: args.rate, includeScheduled };
     await requireKnown(app, args.receivers, "retry what is owed to");
     const asks = isUnfiltered(options) || includeScheduled;
     const { count: retried, skipped, code } = await changeDeliveries(app, { dryRun, yes: yes || !asks }, {

@@ -73,11 +73,13 @@ describe("typed input", () => {
 });
 
 describe("saved input", () => {
-  it("decodes UTF-8 and UTF-16, with or without a byte order mark", () => {
-    for (const text of ["7 é\r\n", "\ufeff7 é\r\n"]) {
-      for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()]) {
-        assert.equal(decodeText(bytes), "7 é\r\n");
-      }
+  it("is UTF-8, with or without a byte order mark", () => {
+    for (const text of ["7 é\r\n", "\ufeff7 é\r\n"]) assert.equal(decodeText(Buffer.from(text), "ids.txt"), "7 é\r\n");
+  });
+
+  it("is refused in another encoding", () => {
+    for (const bytes of [Buffer.from("\ufeff7", "utf16le"), Buffer.from("7 é", "latin1")]) {
+      assert.throws(() => decodeText(bytes, "ids.txt"), /Cannot read ids\.txt: it is not UTF-8/);
     }
   });
 });

@@ -96,7 +96,7 @@ for (const [name, open] of Object.entries(places)) {
       assert.deepEqual(await cancel("--event-id", first!, "--yes"), { cancelled: 2, dryRun: false });
       assert.deepEqual(await cancel("--receiver", "note", "--limit", "1", "--yes"), { cancelled: 1, dryRun: false });
       const ids = (await given.outbox.storage.findDeliveries({})).map(({ id }) => id);
-      const piped = await given.piped(ids.join(" "), "cancel", ...reason, "--delivery-id", "-", "--yes");
+      const piped = await given.piped(JSON.stringify(ids), "cancel", ...reason, "--delivery-id", "-", "--yes");
       assert.deepEqual(JSON.parse(piped.stdout), { cancelled: 3, dryRun: false, skipped: { cancelled: 3 } });
       assert.deepEqual(await cancel("--event", "cli.noted", "--yes"), { cancelled: 0, dryRun: false });
       const { groups } = JSON.parse((await given.command("dead", "--status", "cancelled")).stdout);

@@ -37,12 +37,9 @@ describe("--env-file", () => {
   it("reads files as editors and shells save them", async () => {
     const value = "postgres://zoë:pa$word@db/shop?a=b";
     const line = `OWED_TEST_VALUE=${value}`;
-    const utf16 = () => Buffer.from(`\ufeff${line}\r\n`, "utf16le");
     const files = [
       line,
       `\ufeff${line}\r\n`,
-      utf16(),
-      utf16().swap16(),
       `# shop\r${line}\r`,
       `\n  ${line} \t\n\n`,
       `export OWED_TEST_VALUE = "${value}" # production\n`,
@@ -62,6 +59,18 @@ describe("--env-file", () => {
     assert.equal(await valueOf("OWED_TEST_VALUE=a", 'OWED_TEST_VALUE="${OWED_TEST_VALUE}b"'), "ab");
     assert.equal(await valueOf("OWED_TEST_PART=a\nOWED_TEST_VALUE='${OWED_TEST_PART}'"), "${OWED_TEST_PART}");
     assert.equal(await valueOf("OWED_TEST_VALUE=${OWED_TEST_VALUE}"), "${OWED_TEST_VALUE}");
+  });
+
+  it("refuses a database URL with an unknown reference, and does not quote it", async () => {
+    for (const url of ["postgres://shop:${secret}@db/shop", "file:${secret:-shop}.db"]) {
+      await assert.rejects(valueOf(`OWED_TEST_VALUE=${url}`), /database: OWED_TEST_VALUE in --env-file(?!.*secret)/);
+    }
+    process.env.OWED_TEST_VALUE = "file:set.db";
+    assert.equal(await valueOf("OWED_TEST_VALUE=file:${secret}.db"), "file:set.db");
+  });
+
+  it("refuses a file that is not UTF-8", async () => {
+    await assert.rejects(valueOf(Buffer.from("\ufeffOWED_TEST_VALUE=a", "utf16le")), /it is not UTF-8/);
   });
 
   it("rejects a missing file, and one without variables", async () => {

@@ -50,49 +50,13 @@ describe("an entry point that loads its application", () => {
     assert.equal(code, 1);
   });
 
-  for (const form of ["no braces", "misspelled", "both", "function of a module"]) {
+  for (const form of ["no braces", "misspelled", "not a function"]) {
     it(`shows the right form for the mistake "${form}"`, async () => {
       const { code, migrated, stderr } = await run(["migrate"], { form, env: { DATABASE_URL: "file:prod.db" } });
       assert.match(stderr, /^owed: Cannot use .*relay\(\).* load/);
       assert.deepEqual([code === 0, migrated], [false, []]);
     });
   }
-});
-
-describe("an entry point that has built its outbox before --env-file is read", () => {
-  const cases: Record<string, [args: string[], form: string]> = {
-    "the outbox": [MIGRATE, "outbox"],
-    "a function that returns it": [MIGRATE, "function of an outbox"],
-    "its module on the command line": [[...MIGRATE, app("own_database")], "outbox"],
-  };
-  for (const [name, [args, form]] of Object.entries(cases)) {
-    // The outbox may have a database of its own on purpose, so the command goes on.
-    it(`says that another database comes too late, given ${name}`, async () => {
-      const { code, migrated, stderr } = await run(args, { form, files: PROD });
-      assert.match(stderr, /^owed: warning: --env-file comes too late for DATABASE_URL.*fallback\.db.*load: /);
-      assert.deepEqual([code, migrated], [0, ["fallback.db"]]);
-    });
-  }
-
-  it("works if the file names the database that it is on", async () => {
-    const files = { "prod.env": "DATABASE_URL=file:./fallback.db" };
-    const { code, migrated } = await run(MIGRATE, { form: "outbox", files });
-    assert.deepEqual([code, migrated], [0, ["fallback.db"]]);
-  });
-
-  it("is silent if the file changes nothing for the application", async () => {
-    const files = { "prod.env": "DATABASE_URL=file:prod.db\nOWED_DASHBOARD_TOKEN=unused" };
-    const ended = await run(MIGRATE, { form: "outbox", files, env: { DATABASE_URL: "file:prod.db" } });
-    assert.deepEqual(ended, { code: 0, migrated: ["prod.db"], stderr: "" });
-  });
-
-  it("names the other variables that come too late, but not their values", async () => {
-    const files = { "prod.env": "SHOP_URL=file:prod.db\nMAIL_KEY=secret" };
-    const { code, stderr } = await run(MIGRATE, { form: "outbox", files });
-    assert.match(stderr, /^owed: warning: --env-file comes too late for SHOP_URL, MAIL_KEY .*fallback\.db.*load: .*$/);
-    assert.doesNotMatch(stderr, /secret/);
-    assert.equal(code, 0);
-  });
 });
 
 describe("an application that opens its own database", () => {
@@ -172,19 +136,6 @@ if (process.versions.bun) {
       const { migrated, stderr } = await run(MIGRATE, { files, env: { DATABASE_URL: "file:shell.db" } });
       assert.match(stderr, /DATABASE_URL is already set/);
       assert.deepEqual(migrated, ["shell.db"]);
-    });
-
-    it("a built outbox is refused, even if its address says nothing", async () => {
-      for (const SHOP_LABEL of ["", "the shop's"]) {
-        const { code, migrated } = await run(MIGRATE, { form: "outbox", files, env: { ...env, SHOP_LABEL } });
-        assert.deepEqual([code, migrated], [2, []]);
-      }
-    });
-
-    it("an imported function is told that its module may have read the old URL", async () => {
-      const { migrated, stderr } = await run(MIGRATE, { form: "function of a storage", files, env });
-      assert.match(stderr, /too late for DATABASE_URL/);
-      assert.deepEqual(migrated, ["prod.db"]);
     });
 
     it("the command warns if --env-file leaves the database to .env", async () => {

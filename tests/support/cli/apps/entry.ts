@@ -7,13 +7,11 @@ const forms: Record<string, () => Promise<unknown> | unknown> = {
   load: () => ({ load }),
   "load of an export": () => ({ load: async () => (await load()).outbox }),
   "load that throws": () => ({ load: () => import("./throws.ts") }),
-  outbox: async () => ({ app: (await load()).outbox }),
-  "function of an outbox": () => load().then(({ outbox }) => ({ app: () => outbox })),
-  "function of a storage": async () => ({ app: (await import("./function.ts")).default }),
-  "function of a module": () => ({ app: load }),
+  "function of an outbox": () => ({ load: () => load().then(({ outbox }) => () => outbox) }),
+  "function of a storage": () => ({ load: () => import("./function.ts") }),
   "no braces": async () => (await load()).outbox,
   misspelled: async () => ({ outbox: (await load()).outbox }),
-  both: async () => ({ load, app: (await load()).outbox }),
+  "not a function": async () => ({ load: await load() }),
 };
 
 process.exit(await relay(process.argv.slice(2), await forms[process.env.OWED_TEST_FORM!]!() as never));
