@@ -21,7 +21,7 @@ export interface ConsumedMessage {
   readonly version: number;
   /** The aggregate id used for ordering and partitioning, if any. */
   readonly key: string | undefined;
-  /** When the event occurred. A time without an offset is UTC; a missing or ambiguous one is undefined. */
+  /** When the event occurred. A time without an offset is UTC; a missing or unreadable one is undefined. */
   readonly occurredAt: Date | undefined;
   /** The id shared by a chain of related events. */
   readonly correlationId: string | undefined;

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { PayloadLimits } from "../declaration/payload.ts";
 import type { DeadReason, InboxMessage } from "../storage/contract/inbox.ts";
+import { parseTimestamp } from "../util/instant.ts";
 import { isDate, isInstance, isPromise } from "../util/realm.ts";
 import { isEventId } from "../util/uuid.ts";
 import {
@@ -14,7 +15,6 @@ import {
 import { decodeBase64, decodeData, DecodeError, jsonData, type JsonDocument, parseJson } from "./content.ts";
 import { INEXACT_PREFIX } from "./amqp_headers.ts";
 import type { MessageDecoder } from "./decoder.ts";
-import { parseEventTime } from "./event_time.ts";
 import type { MessageData } from "./message_data.ts";
 import { isName, storedName } from "./names.ts";
 import type { IncomingMessage } from "./subscription.ts";
@@ -28,6 +28,8 @@ export interface Envelope extends MessageData {
   /** Whether `key` is null because the broker's client rounded it. */
   readonly isKeyInexact: boolean;
   readonly occurredAt: Date | undefined;
+  /** Whether `occurredAt` is undefined although the message has a time. */
+  readonly isTimeUnreadable: boolean;
   readonly correlationId: string | undefined;
   readonly causationId: string | undefined;
   readonly trace: Readonly<Record<string, string>>;
@@ -240,13 +242,15 @@ function validateEnvelope(
   if (topic === undefined) {
     throw new DecodeError("unparseable", "it has no topic; send { type, data }, or return one from the option decode");
   }
+  const occurredAt = typeof parts.occurredAt === "string" ? parseTimestamp(parts.occurredAt) : undefined;
   return {
     messageId,
     topic,
     version,
     key,
     isKeyInexact,
-    occurredAt: typeof parts.occurredAt === "string" ? parseEventTime(parts.occurredAt) : undefined,
+    occurredAt,
+    isTimeUnreadable: occurredAt === undefined && Boolean(parts.occurredAt),
     correlationId: storedName(parts.correlationId),
     causationId: storedName(parts.causationId),
     trace: traceOf(message, parts),

@@ -17,6 +17,7 @@ import {
   showMessage,
 } from "@owed/outbox";
 import { libsqlStorage } from "@owed/outbox/libsql";
+import { recordLogs } from "../../suite/outbox/logs.ts";
 
 const THIRD = "33.3333333333333333";
 const ROUNDED = Number(THIRD);
@@ -156,20 +157,13 @@ describe("JSON under another content type", () => {
   });
 });
 
-it("reads the unambiguous times that languages print by default", async () => {
-  const time = (occurred_at: string) =>
-    received(raw(JSON.stringify({ occurred_at, payload: 1 })), {}, { read: (ctx) => ctx.occurredAt?.toJSON() });
-  const printed = [
-    "Wed Mar 04 2026 13:00:00 GMT+0100 (Central European Standard Time)",
-    "Wed Mar 04 12:00:00 UTC 2026",
-    "Wed Mar  4 12:00:00 2026",
-    "2026-03-04 13:00:00.0001 +0100 CET",
-    "Wed, 4 Mar 2026 07:00:00 EST",
-    "2026/03/04 12:00:00 +0000",
-    "March 4, 2026, 12:00:00 PM",
-  ];
-  for (const text of printed) assert.equal(await time(text), "2026-03-04T12:00:00.000Z", text);
-  for (const text of ["Feb 30, 2026", "Wed Mar 04 12:00:00 IST 2026"]) assert.equal(await time(text), undefined, text);
+it("handles a message whose time is not ISO 8601, and warns once", async () => {
+  for (const occurred_at of ["March 4, 2026, 12:00:00 PM", "03/04/2026", 1772625600]) {
+    const logs = await recordLogs();
+    const message = raw(JSON.stringify({ occurred_at, payload: 1 }));
+    assert.deepEqual(await received(message, {}, { read: (ctx) => [ctx.occurredAt] }), [undefined]);
+    assert.equal(logs.lines("warning").filter((line) => /cannot read the time .* ISO 8601/.test(line)).length, 1);
+  }
 });
 
 it("a rounded key header stops only a consumer that uses the key", async () => {
