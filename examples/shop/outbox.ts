@@ -10,7 +10,7 @@ import { emailReceipt } from "./receipts.ts";
 import { reserveStock } from "./stock.ts";
 
 // With this export, the `owed` command refuses a database that holds anything but the shop's data. Delete it in a copy.
-export { tables as exampleShopTables } from "./schema.ts";
+export * as exampleShopGuard from "./guard.ts";
 
 export interface ShopOptions {
   /** Sends the mail. Default: prints it. */

@@ -7,19 +7,25 @@ import { ModuleLoadError } from "./load_advice.ts";
 
 const EXPECTED = "an outbox, or a function that makes one from a storage, as `outbox` or as the default export";
 
+/** The exports of examples/shop/guard.ts. Each resolves with what it found that is not the shop's, if anything. */
+export interface ShopGuard {
+  findForeignData(outbox: Outbox): Promise<string | undefined>;
+  waitForForeignData(outbox: Outbox, signal: AbortSignal): Promise<string | undefined>;
+}
+
 /** What the command takes from an application's module. */
 export interface AppModule {
   /** An outbox, a function that makes one, or an object of outboxes. Not yet checked. */
   readonly exported: unknown;
   /** Present if the module is the example shop's. */
-  readonly exampleShopTables?: readonly string[] | undefined;
+  readonly exampleShopGuard?: ShopGuard | undefined;
 }
 
 interface Exports {
   readonly outbox?: unknown;
   readonly outboxes?: unknown;
   readonly default?: unknown;
-  readonly exampleShopTables?: readonly string[];
+  readonly exampleShopGuard?: ShopGuard;
 }
 
 /**
@@ -49,7 +55,7 @@ export async function loadModule(load: () => Promise<unknown>, name: string, rem
     const names = Object.keys(module).join(", ") || "nothing";
     throw new Error(`Cannot use the application "${name}": expected it to export ${EXPECTED}; it exports ${names}`);
   }
-  return { exported: await exported, exampleShopTables: module.exampleShopTables };
+  return { exported: await exported, exampleShopGuard: module.exampleShopGuard };
 }
 
 function isOutboxOrFunction(value: unknown): boolean {

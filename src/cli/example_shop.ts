@@ -1,12 +1,7 @@
-/**
- * Finds the example shop, and keeps it off other applications' databases. There it would look healthy while it delivers
- * nothing, orphans their deliveries and prunes their events.
- * @module
- */
+/** Finds the example shop in a clone, and ends the command if the shop's guard objects to the database. */
 import { existsSync } from "node:fs";
-import { coreOf, type Outbox } from "../core.ts";
-import { realSleep } from "../util/clock.ts";
-import { type AppModule, loadModule } from "./app_module.ts";
+import type { Outbox } from "../core.ts";
+import { type AppModule, loadModule, type ShopGuard } from "./app_module.ts";
 import { UsageError } from "./exit_codes.ts";
 import { importApp } from "./import_app.ts";
 import { type OpenedStorage, openStorage } from "./open_storage.ts";
@@ -14,15 +9,13 @@ import { type OpenedStorage, openStorage } from "./open_storage.ts";
 /** The example shop, opened on a database. */
 export interface ExampleShop {
   readonly outbox: Outbox;
-  /** The tables that the shop creates for itself. */
-  readonly tables: readonly string[];
+  readonly guard: ShopGuard;
   /** The database, for messages. */
   readonly database: string;
 }
 
 /** The shop's database if `DATABASE_URL` is not set, in the working directory. No other application has a default. */
 const SHOP_FILE = "owed.db";
-const RECHECK_MS = 5000;
 
 /** @throws {Error} if the shop does not load. A copy installed from Git has the shop, but not its dependencies. */
 export async function loadExampleShop(name: string): Promise<AppModule> {
@@ -52,42 +45,23 @@ function exampleShopUrl(): string | undefined {
 }
 
 /** @throws {UsageError} if the database holds anything but the shop's data */
-export async function requireOnlyShopData({ outbox, tables, database }: ExampleShop): Promise<void> {
-  const { storage, registry, identity } = coreOf(outbox, "run the example shop");
-  const foreign = await storage.operations.foreignData({
-    tables,
-    app: identity.app,
-    receivers: [...registry.receivers.keys()],
-    events: [...registry.events.keys()],
-  });
-  if (foreign === null) return;
-  throw new UsageError(
-    `Cannot run the example shop on ${database}: it holds data that is not the shop's (${foreign.kind} ` +
-      `"${foreign.name}"); name the module that exports your outbox, as ./outbox.ts, or give the shop an empty database`,
-  );
+export async function requireOnlyShopData({ outbox, guard, database }: ExampleShop): Promise<void> {
+  const found = await guard.findForeignData(outbox);
+  if (found !== undefined) throw refusal(database, found);
 }
 
 /**
- * Runs work that lasts, and stops it if another application begins to use the database. That happens when a relay is
- * started without its module on a new database, before the application.
+ * Runs work that lasts, and stops it if another application begins to use the database.
  *
  * @throws {UsageError} after the work has stopped for that reason
  */
 export async function whileOnlyShopData<R>(
-  shop: ExampleShop,
+  { outbox, guard, database }: ExampleShop,
   stop: AbortSignal,
   work: (signal: AbortSignal) => Promise<R>,
 ): Promise<R> {
   const ended = new AbortController();
-  const watch = async (): Promise<void> => {
-    while (true) {
-      await realSleep(RECHECK_MS, ended.signal);
-      if (ended.signal.aborted) return;
-      // Any other error is an outage, which the work reports itself.
-      await requireOnlyShopData(shop).catch((error) => error instanceof UsageError && ended.abort(error));
-    }
-  };
-  void watch();
+  void guard.waitForForeignData(outbox, ended.signal).then((found) => found && ended.abort(refusal(database, found)));
   try {
     const result = await work(AbortSignal.any([stop, ended.signal]));
     ended.signal.throwIfAborted();
@@ -95,4 +69,11 @@ export async function whileOnlyShopData<R>(
   } finally {
     ended.abort();
   }
+}
+
+function refusal(database: string, found: string): UsageError {
+  return new UsageError(
+    `Cannot run the example shop on ${database}: it holds data that is not the shop's (${found}); name the module ` +
+      `that exports your outbox, as ./outbox.ts, or give the shop an empty database`,
+  );
 }

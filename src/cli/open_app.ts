@@ -174,14 +174,14 @@ function warnOfUnusedSettings(outboxes: readonly Outbox[]): void {
 
 /** Gives the storage that `DATABASE_URL` selects to a module's function. */
 async function openFunction(
-  { exported, exampleShopTables: tables }: AppModule,
+  { exported, exampleShopGuard: guard }: AppModule,
   name: string,
   isUnnamed: boolean,
   request: AppRequest,
 ): Promise<App> {
   const { isOffline = false, isMigration = false } = request;
   const configured = await openConfigured(request);
-  const usesShopFile = configured === undefined && tables !== undefined && !isMigration;
+  const usesShopFile = configured === undefined && guard !== undefined && !isMigration;
   // Without a database, the function is still called: it may not use its argument, or only be asked for declarations.
   const opened = configured ?? await (usesShopFile ? openShopFile() : openStorage(":memory:"));
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
@@ -197,8 +197,8 @@ async function openFunction(
   if (isUnnamed) printNotice(`owed: no application named; this is ${name}, on ${describeDatabase(opened)}`);
   warnOfUnusedNamespace([outbox]);
   const app = appOf(outbox, name, opened, "declared");
-  if (tables === undefined) return app;
-  const exampleShop: ExampleShop = { outbox, tables, database: opened.address };
+  if (guard === undefined) return app;
+  const exampleShop: ExampleShop = { outbox, guard, database: opened.address };
   try {
     if (!isOffline && !opened.isNew) await requireOnlyShopData(exampleShop);
   } catch (error) {
