@@ -2,16 +2,19 @@ import { longestMatch } from "@optique/core/constructs";
 import { runParser as runCommandLine } from "@optique/core/facade";
 import { formatMessage, type Message } from "@optique/core/message";
 import type { Parser } from "@optique/core/parser";
-import { extractOptionNames } from "@optique/core/usage";
+import { extractCommandNames, extractOptionNames, type Usage } from "@optique/core/usage";
 import { commandNames } from "./command_names.ts";
 import { commands } from "./commands.ts";
 import { UsageError } from "./exit_codes.ts";
 import { formatMainHelp, type HelpLayout, isMainHelp } from "./help.ts";
-import { normalizeArguments, subcommandsIn } from "./normalize_arguments.ts";
 import { didYouMean, hasColors, widthOf } from "./output.ts";
+import { durationFromText } from "../util/duration.ts";
+import { parseTimestamp } from "../util/instant.ts";
 import { VERSION } from "../version.ts";
 import { existsSync } from "node:fs";
 import process from "node:process";
+
+const MAX_TIME_WORDS = 9;
 
 /** A parsed command with its arguments, or text to print (help, version, completion). */
 export type Arguments = { readonly command: string } | { readonly shown: string };
@@ -145,4 +148,47 @@ function withCommand(args: readonly string[], isCompleting = false): readonly st
   if (commandNames.includes(first ?? "") || ["--help", "-h", "--version"].includes(first ?? "")) return args;
   if (isCompleting && rest.length === 0 && !first?.startsWith("-")) return args;
   return ["run", ...args];
+}
+
+/**
+ * Lowercases a command's subcommand and option names, and joins unquoted times such as `--since 30 days`. Other values
+ * are unchanged. `line` begins with the command.
+ */
+function normalizeArguments(line: readonly string[], usage: Usage): string[] {
+  const metavars = new Map([["--help", undefined], ...optionsIn(usage)]);
+  const rest = [...line];
+  const normalized = rest.splice(0, 1);
+  if (subcommandsIn(usage).includes(rest[0]?.toLowerCase() ?? "")) normalized.push(rest.shift()!.toLowerCase());
+  while (rest.length > 0 && rest[0] !== "--") {
+    const word = rest.shift()!.replace(
+      /^--[^=]+/,
+      (name) => metavars.has(name.toLowerCase()) ? name.toLowerCase() : name,
+    );
+    normalized.push(word);
+    const metavar = metavars.get(word);
+    if (metavar === undefined || rest.length === 0) continue;
+    normalized.push(rest.splice(0, /DURATION|TIME/.test(metavar) ? wordsOfTime(rest) : 1).join(" "));
+  }
+  return [...normalized, ...rest];
+}
+
+/** The names of a command's subcommands. */
+function subcommandsIn(usage: Usage): string[] {
+  return [...extractCommandNames(usage.slice(1))];
+}
+
+function optionsIn(usage: Usage): [name: string, metavar: string | undefined][] {
+  return usage.flatMap((term): ReturnType<typeof optionsIn> => {
+    if (term.type === "option") return term.names.map((name) => [name, term.metavar]);
+    return "terms" in term ? optionsIn(term.terms.flat()) : [];
+  });
+}
+
+/** The length of the longest prefix that is a duration or timestamp, or 1. */
+function wordsOfTime(words: readonly string[]): number {
+  for (let count = Math.min(words.length, MAX_TIME_WORDS); count > 1; count--) {
+    const text = words.slice(0, count).join(" ");
+    if (durationFromText(text.replace(/ ago$/i, "")) ?? parseTimestamp(text)) return count;
+  }
+  return 1;
 }
