@@ -1,5 +1,6 @@
 /**
- * Counters, gauges and histograms in Prometheus's text format. prom-client would add 2.5 MB to every install.
+ * Counters, gauges and histograms in Prometheus's text format. Prometheus's own client is CommonJS and requires Node's
+ * modules, so an application that esbuild bundles as an ES module would fail to load with it.
  * @module
  */
 

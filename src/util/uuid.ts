@@ -1,4 +1,5 @@
-// Not the `uuid` package: it is no faster, and its entry point adds about 20 modules to every import of the library.
+// Not the `uuid` package. Its ids keep the latest time that they have seen, after a corrected clock or a test's fake
+// timers, and searches and pruning read time from ids. It also has only ES modules, which Jest's users would have to list.
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 

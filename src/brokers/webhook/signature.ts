@@ -1,4 +1,8 @@
-/** The signatures of Standard Webhooks: `v1` is HMAC-SHA256, and `v1a` is ed25519. owed sends only `v1`. */
+/**
+ * The signatures of Standard Webhooks: `v1` is HMAC-SHA256, and `v1a` is ed25519. owed sends only `v1`. The package
+ * `standardwebhooks` has no `v1a` and a fixed tolerance, and hashes in JavaScript, which is many times slower.
+ * @module
+ */
 import { Buffer } from "node:buffer";
 import { createHmac, timingSafeEqual } from "node:crypto";
 

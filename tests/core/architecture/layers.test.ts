@@ -87,9 +87,17 @@ describe("imports", () => {
     assert.deepEqual(cycles, []);
   });
 
+  const reached = new Set(["mod.ts"]);
+  for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
+
+  // Each package adds to every start, and Jest's users must list one that has only ES modules in their configuration.
+  it("of mod.ts reach no package but the logger", () => {
+    const imports = sourceFiles("mod.ts", "src").filter(({ path }) => reached.has(path)).flatMap(importsOf);
+    const names = new Set(imports.flatMap(({ specifier }) => packageOf(specifier) || []));
+    assert.deepEqual([...names], ["@logtape/logtape"]);
+  });
+
   it("of mod.ts reach no optional feature", () => {
-    const reached = new Set(["mod.ts"]);
-    for (const path of reached) for (const target of graph.get(path) ?? []) reached.add(target);
     const optional = /^src\/(adapters|brokers|cli|dashboard|http|tasks|telemetry|storage\/(postgres|sqlite|mysql))\//;
     assert.deepEqual([...reached].filter((path) => optional.test(path)), []);
   });
