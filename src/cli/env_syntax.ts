@@ -33,9 +33,13 @@ export function parseEnvFile(saved: string): EnvFile {
   }
   // The parser skips lines silently, and a lost OWED_SCHEMA would select other tables.
   const continued = new Set(assignments.values().flatMap(({ value }) => value.split("\n").slice(1)));
+  const endsValue = (line: string): boolean => {
+    const [, rest = "", quote] = /^(.*?)(["'`])\s*(#.*)?$/.exec(line) ?? [];
+    return quote !== undefined && !rest.includes(quote) && continued.has(rest);
+  };
   const isRead = (line: string): boolean =>
     /^\s*(#|$)/.test(line) || assignments.has(/^\s*(?:export +)?([\w.-]+)\s*[=:]/.exec(line)?.[1] ?? "") ||
-    continued.has(line) || continued.has(line.replace(/["'`]\s*(#.*)?$/, ""));
+    continued.has(line) || endsValue(line);
   return { assignments, malformedLines: lines.flatMap((line, index) => isRead(line) ? [] : index + 1) };
 }
 

@@ -36,8 +36,7 @@ it("expands each value by its own quotes", () => {
 });
 
 it("reports a line that an open quote has swallowed", () => {
-  const { assignments, malformedLines } = parseEnvFile('A="open\nB="closed"');
-  assert.ok(assignments.get("B")?.value === "closed" || malformedLines.includes(2));
+  assert.deepEqual(parseEnvFile('A="open\nB="closed"').malformedLines, [2]);
 });
 
 it("skips a value whose quote is never closed", () => {
