@@ -24,7 +24,7 @@ import { makeDatabase, openStorage } from "./demo/database.ts";
 import { captureWarnings } from "./demo/logs.ts";
 import { relayOutput } from "./demo/relay_process.ts";
 import { demoShop } from "./demo/shop.ts";
-import { type DemoContext, equal } from "./demo/context.ts";
+import { type DemoContext, equal, events } from "./demo/context.ts";
 import { createTables } from "./schema.ts";
 import { receiveGoods } from "./stock.ts";
 
@@ -78,7 +78,7 @@ step("Every event is accounted for", "audit.ts");
   const names = receivers.map(({ receiverKey, dead }) => `${receiverKey} ${dead}`).sort();
   const isKnown = equal(names, ["partners.notify 2", "receipts.email 1"]);
   check("the only dead deliveries are the 3 that the demo made fail", dead === 3 && isKnown, names);
-  const fired = (await outbox.storage.findEvents({})).map(({ id }) => id);
+  const fired = (await events(demo)).map(({ id }) => id);
   const audited = (await database.sql`select event_id from audit_trail order by event_id`).map((row) => row.event_id);
   const isAudited = audited.length === fired.length - suppressedCount && new Set(audited).size === audited.length &&
     audited.every((id) => fired.includes(String(id)));

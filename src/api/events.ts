@@ -6,7 +6,7 @@
  */
 export { anyEvent } from "../declaration/event.ts";
 export { fireAll } from "../firing/fire.ts";
-export { attributed, captureScope, causedBy, currentScope, suppressed } from "../firing/scope.ts";
+export { attributed, causedBy, currentScope, suppressed } from "../firing/scope.ts";
 
 export type { Join, TransactionOptions } from "../core.ts";
 export type { AnyEvent, AnyEventDefinition, EventInstance, EventOptions } from "../declaration/event.ts";

@@ -174,20 +174,7 @@ export function currentScope(): Scope {
   });
 }
 
-/**
- * Captures the current scope for callbacks that lose async context, such as worker messages, event emitters and
- * in-memory queues.
- *
- * @returns a reusable function that runs work in the captured scope
- *
- * @example Restore the scope in a callback
- * ```ts
- * import { attributed, captureScope, currentScope } from "@owed/outbox";
- *
- * const run = attributed({ actor: "user:42" }, () => captureScope());
- * run(() => console.log(currentScope().actor)); // user:42
- * ```
- */
+/** Captures the current scope, and returns a reusable function that runs work in it. */
 export function captureScope(): <R>(work: () => R) => R {
   const current = ambient();
   // Omit the transaction, which will have ended.

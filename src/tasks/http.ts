@@ -24,7 +24,7 @@ import { withHttpStatus } from "../util/http_status.ts";
 const log = logger(["tasks"]);
 
 /** The header that carries the signature: `t=<seconds>,v1=<hex of the HMAC-SHA256 of "<seconds>.<body>">`. */
-export const SIGNATURE_HEADER = "owed-signature";
+const SIGNATURE_HEADER = "owed-signature";
 
 const MAX_BODY_BYTES = 4096;
 const MAX_AGE_SECONDS = 300;

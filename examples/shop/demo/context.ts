@@ -1,5 +1,5 @@
 /** State and query helpers shared by the demo's scenarios. */
-import type { DeliveryRecord, Outbox } from "@owed/outbox";
+import { type ListedEvent, listEvents, type Outbox, showEvent, type ShownDelivery } from "@owed/outbox";
 import type { Order } from "../events.ts";
 import type { DemoDatabase } from "./database.ts";
 
@@ -12,19 +12,23 @@ export function order(orderId: string): Order {
   return { orderId, customer: "ada@example.com", sku: "lamp", quantity: 2, cents: 4900 };
 }
 
-export function events({ outbox }: DemoContext, name: string) {
-  return outbox.storage.findEvents({ name });
+/** Returns the events with this name, or all, oldest first. The demo fires fewer than fit on a page. */
+export async function events({ outbox }: DemoContext, name?: string): Promise<ListedEvent[]> {
+  return (await listEvents(outbox, { ...name && { name }, limit: 1000 })).events.toReversed();
 }
 
 /** Returns all deliveries of an event. */
-export function allDeliveries({ outbox }: DemoContext, eventId: string | null): Promise<DeliveryRecord[]> {
-  return outbox.storage.findDeliveries({ eventId: String(eventId) });
+export async function allDeliveries(
+  { outbox }: DemoContext,
+  eventId: string | null,
+): Promise<readonly ShownDelivery[]> {
+  return (await showEvent(outbox, String(eventId)))?.deliveries ?? [];
 }
 
 /** Returns an event's deliveries by receiver, for receivers without fan-out. */
 export async function deliveries(demo: DemoContext, eventId: string | null) {
   const rows = await allDeliveries(demo, eventId);
-  const to = (key: string): DeliveryRecord | undefined => rows.find(({ receiverKey }) => receiverKey === key);
+  const to = (key: string): ShownDelivery | undefined => rows.find(({ receiverKey }) => receiverKey === key);
   return {
     stock: to("stock.reserve"),
     receipt: to("receipts.email"),
@@ -39,7 +43,7 @@ export async function deliveries(demo: DemoContext, eventId: string | null) {
 export async function partnerDeliveries(
   demo: DemoContext,
   eventId: string | null,
-): Promise<Map<string, DeliveryRecord>> {
+): Promise<Map<string, ShownDelivery>> {
   const rows = await allDeliveries(demo, eventId);
   return new Map(
     rows.filter(({ receiverKey }) => receiverKey === "partners.notify").map((row) => [row.target, row]),
@@ -57,8 +61,7 @@ export async function lampsLeft({ database: { sql } }: DemoContext): Promise<unk
 }
 
 export function equal(some: unknown, others: unknown): boolean {
-  const text = (value: unknown) => JSON.stringify(value, (_, one) => typeof one === "bigint" ? String(one) : one);
-  return text(some) === text(others);
+  return JSON.stringify(some) === JSON.stringify(others);
 }
 
 export const SECOND = 1000;
@@ -67,13 +70,13 @@ export const HOUR = 60 * MINUTE;
 export const DAY = 24 * HOUR;
 
 /** Adds `ms` to a stored timestamp, for calls that accept a simulated `now`. Rounds microseconds up. */
-export function after(instant: bigint, ms = 0): Date {
-  return new Date(Number(instant / 1000n) + 1 + ms);
+export function after(time: Date, ms = 0): Date {
+  return new Date(time.getTime() + 1 + ms);
 }
 
 /** Returns the milliseconds from a date to a stored timestamp. */
-export function msBetween(from: Date, to: bigint | undefined): number {
-  return Number(to! - BigInt(from.getTime()) * 1000n) / 1000;
+export function msBetween(from: Date, to: Date | undefined): number {
+  return to!.getTime() - from.getTime();
 }
 
 /** Polls a condition. Returns false if it is not met within 30 seconds. */

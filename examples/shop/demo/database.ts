@@ -12,8 +12,8 @@ export interface DemoDatabase extends AsyncDisposable {
   readonly env: Environment;
   /** Runs outside any transaction, so it sees only committed data. */
   readonly sql: Sql;
-  /** Returns the stored reason of each suppressed event. */
-  suppressions(): PromiseLike<Readonly<Record<string, unknown>>[]>;
+  /** Returns the rows of the outbox's table of events, oldest first, with their JSON as text. */
+  storedEvents(): PromiseLike<Readonly<Record<string, unknown>>[]>;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
@@ -54,8 +54,7 @@ async function makeFile(): Promise<DemoDatabase> {
     title: "libSQL, in a temporary file",
     env: { DATABASE_URL: url },
     sql,
-    suppressions: () =>
-      sql`select key, suppressed_reason as reason from owed_events where suppressed_reason is not null`,
+    storedEvents: () => sql`select id, version, payload, scope, suppressed_reason from owed_events order by id`,
     [Symbol.asyncDispose]: () => {
       client.close();
       return Promise.resolve(rmSync(folder, { recursive: true, force: true }));
@@ -75,7 +74,7 @@ async function makeSchema(server: string): Promise<DemoDatabase> {
     title: `Postgres, in a temporary schema (${schema})`,
     env: { DATABASE_URL: url.href, SHOP_SCHEMA: schema },
     sql,
-    suppressions: () => sql`select key, suppressed_reason as reason from events where suppressed_reason is not null`,
+    storedEvents: () => sql`select id, version, payload::text, scope::text, suppressed_reason from events order by id`,
     [Symbol.asyncDispose]: async () => {
       await client`drop schema ${client(schema)} cascade`;
       await client.end();

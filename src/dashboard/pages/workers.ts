@@ -20,7 +20,7 @@ export async function workersPage(context: PageContext): Promise<Page> {
   const body = workers === null
     ? empty(
       "The heartbeats cannot be read",
-      "Run the migrations, and grant this role select on the table heartbeats. A storage wrapper must forward heartbeats.",
+      "Run the migrations, and grant this role select on the table heartbeats.",
     )
     : workers.length === 0
     ? empty("No heartbeats", "A worker appears five seconds after it starts.")

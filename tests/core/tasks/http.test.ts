@@ -16,7 +16,7 @@ import {
   type TaskMessage,
   TaskRefused,
 } from "../../../mod.ts";
-import { handleTaskRequest, httpTasks, SIGNATURE_HEADER } from "../../../src/tasks/http.ts";
+import { handleTaskRequest, httpTasks } from "../../../src/tasks/http.ts";
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { waitFor } from "../../support/wait_for.ts";
@@ -45,7 +45,7 @@ function signed(different: Different = {}): Request {
   const signature = createHmac("sha256", by).update(`${at}.${over}`).digest("hex");
   return new Request(url, {
     method,
-    headers: { [SIGNATURE_HEADER]: `t=${at},v1=${signature}` },
+    headers: { "owed-signature": `t=${at},v1=${signature}` },
     ...(method === "POST" ? { body } : {}),
   });
 }
@@ -80,9 +80,9 @@ describe("a task request", () => {
 
   it("is rejected if unsigned or the secret, body or timestamp differs", async () => {
     const now = Math.floor(Date.now() / 1000);
-    const good = signed().headers.get(SIGNATURE_HEADER)!;
+    const good = signed().headers.get("owed-signature")!;
     const withHeader = (value: string) =>
-      new Request(url, { method: "POST", headers: { [SIGNATURE_HEADER]: value }, body: JSON.stringify(message) });
+      new Request(url, { method: "POST", headers: { "owed-signature": value }, body: JSON.stringify(message) });
     const refused = [
       signed({ by: "another secret of that length" }),
       signed({ over: JSON.stringify({ ...message, deliveryId: "8" }) }),
@@ -97,7 +97,7 @@ describe("a task request", () => {
       withHeader(`${good}, ${good}`),
     ];
     for (const request of refused) {
-      const header = request.headers.get(SIGNATURE_HEADER);
+      const header = request.headers.get("owed-signature");
       const response = await handle(request);
       assert.equal(response.status, 401, `${header}`);
       assert.deepEqual(await response.json(), { error: "wrong signature" });

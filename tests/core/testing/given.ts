@@ -2,7 +2,8 @@ import { createClient } from "@libsql/client";
 import { event, fireAll, type Outbox, type Receiver, receiver, type ReceiverOptions } from "../../../mod.ts";
 import type { EventInstance } from "../../../mod.ts";
 import { testOutbox, type TestOutboxOptions } from "../../../src/testing/mod.ts";
-import type { IncomingMessage, LibsqlTransaction } from "../../../src/testing/mod.ts";
+import type { IncomingMessage } from "../../../src/messaging/subscription.ts";
+import type { LibsqlTransaction } from "../../../src/storage/sqlite/drivers/libsql.ts";
 import "../../support/expected_failures.ts";
 
 export type Order = { orderId: number; total: string; lines?: { sku: string; price?: string }[] };

@@ -14,8 +14,9 @@ export async function history(demo: DemoContext): Promise<number> {
     const { cents: _, ...sold } = order("order-0");
     const old = previousOutbox(outbox.storage);
     const id = String(await old.transaction((tx) => fire(tx, OrderPlacedV1({ ...sold, total: "12.50" }))));
-    const [written] = await outbox.storage.findEvents({ ids: [id] });
-    const isOld = written?.version === 1 && JSON.parse(written.payload).total === "12.50";
+    const stored = async () => (await database.storedEvents()).find((row) => row.id === id);
+    const written = await stored();
+    const isOld = written?.version === 1 && JSON.parse(String(written.payload)).total === "12.50";
     check("order 0 is stored as version 1, with its price as text", isOld, written);
     mail.sent.length = 0;
     await deliverPending(outbox);
@@ -23,7 +24,7 @@ export async function history(demo: DemoContext): Promise<number> {
     check("all 3 of its deliveries succeed", delivered.length === 3, delivered);
     const { text } = mail.sent[0] ?? {};
     check("the receipt shows the price from the upgraded payload", text === "Thank you for order order-0: 12.50", text);
-    const [now] = await outbox.storage.findEvents({ ids: [id] });
+    const now = await stored();
     check("the stored payload is unchanged", now?.payload === written?.payload, now?.payload);
   }
 
@@ -34,7 +35,7 @@ export async function history(demo: DemoContext): Promise<number> {
     await importOrders(outbox, imported.map(order), "import from the old shop");
     const fired = (await events(demo, "orders.placed")).filter(({ key }) => imported.includes(String(key)));
     check("3 orders are imported and their events are stored", fired.length === 3, fired);
-    const reasons = (await database.suppressions()).map(({ reason }) => reason);
+    const reasons = (await database.storedEvents()).flatMap((row) => row.suppressed_reason ?? []);
     check(
       "each event records why it was suppressed",
       equal(reasons, imported.map(() => "import from the old shop")),

@@ -30,7 +30,7 @@ export async function offers(demo: DemoContext, offerEventIds: string[]): Promis
     status === "pending" && attempts === 0,
     status,
   );
-  check("it is due exactly at the new expiry time", dueAt === BigInt(until.getTime()) * 1000n, dueAt);
+  check("it is due exactly at the new expiry time", dueAt?.getTime() === until.getTime(), dueAt);
   check("rescheduling records no error", lastError === null, lastError);
 
   const late = await drain(outbox, DAY + HOUR);

@@ -1,4 +1,4 @@
-import { DuplicateEvent, fire, outboxHealth } from "@owed/outbox";
+import { DuplicateEvent, fire, outboxHealth, showEvent } from "@owed/outbox";
 import { PaymentReceived } from "../../events.ts";
 import { placeOrder } from "../../orders.ts";
 import { checkout, orderPage } from "../../pages.ts";
@@ -55,7 +55,8 @@ export async function relays(demo: DemoContext, placed: string): Promise<void> {
 
   step("A child event refers to its parent", "stock.ts");
   {
-    const [child, ...more] = await events(demo, "stock.reserved");
+    const [listed, ...more] = await events(demo, "stock.reserved");
+    const child = listed && await showEvent(outbox, listed.id);
     check(
       "there is one stock.reserved event; the killed attempt's event was rolled back",
       child !== undefined && !more.length,
@@ -98,14 +99,11 @@ export async function relays(demo: DemoContext, placed: string): Promise<void> {
       (await orderPage(outbox, "order-5", page.eventId)).state === "confirmed"
     );
     check("after checkout, the order page shows order 5 as confirmed", isConfirmed);
-    const [row] = await outbox.storage.findEvents({ ids: [page.eventId] });
+    const row = await showEvent(outbox, page.eventId);
     const isNamed = row?.actor === "user:7" && row.actorLabel === "Grace";
     check("its event records user 7 and the label Grace", isNamed, [row?.actor, row?.actorLabel]);
-    check(
-      "it also records the request's context",
-      equal(JSON.parse(row?.scope ?? "null"), { channel: "web" }),
-      row?.scope,
-    );
+    const { scope } = (await demo.database.storedEvents()).find(({ id }) => id === page.eventId)!;
+    check("it also records the request's context", equal(JSON.parse(String(scope)), { channel: "web" }), scope);
     await until(async () => (await deliveries(demo, page.eventId)).audit?.status === "succeeded");
     const [audited] = await sql`select actor from audit_trail where event_id = ${page.eventId}`;
     check("the audit trail, written in the relay process, records user 7 too", audited?.actor === "user:7", audited);
@@ -135,8 +133,8 @@ export async function relays(demo: DemoContext, placed: string): Promise<void> {
   {
     const goods = Array.from({ length: 200 }, (_, index) => ({ sku: `sku-${index}`, quantity: 1 + index }));
     const ids = await outbox.transaction((tx) => receiveGoods(tx, goods));
-    const stored = await outbox.storage.findEvents({ ids: ids.map(String) });
-    const skus = stored.map(({ payload }) => JSON.parse(payload).sku);
+    const stored = (await demo.database.storedEvents()).filter(({ id }) => ids.includes(String(id)));
+    const skus = stored.map(({ payload }) => JSON.parse(String(payload)).sku);
     const inOrder = equal(skus, goods.map(({ sku }) => sku));
     check("one call fires 200 events, stored in order", inOrder);
     check("the relay delivers all of them", await until(async () => (await outboxHealth(outbox)).owed === 0));

@@ -1,4 +1,4 @@
-import type { Broker } from "../../../../src/brokers/webhook/mod.ts";
+import type { Broker } from "../../../../src/messaging/broker.ts";
 
 export const secret = `whsec_${btoa("a secret of 24 bytes....")}`;
 

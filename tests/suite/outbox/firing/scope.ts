@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import {
   attributed,
-  captureScope,
   causedBy,
   currentScope,
   deliverPending,
@@ -12,6 +11,7 @@ import {
 } from "../../../../mod.ts";
 import type { Cases } from "../given.ts";
 import { onOrder, order, StockReserved } from "../samples.ts";
+import { captureScope } from "../../../../src/firing/scope.ts";
 
 const child = () => StockReserved({ orderId: 1 });
 

@@ -1,16 +1,8 @@
 import assert from "node:assert/strict";
-import {
-  attributed,
-  captureScope,
-  deliverPending,
-  fire,
-  fireAll,
-  receiver,
-  replayEvents,
-  suppressed,
-} from "../../../../mod.ts";
+import { attributed, deliverPending, fire, fireAll, receiver, replayEvents, suppressed } from "../../../../mod.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
+import { captureScope } from "../../../../src/firing/scope.ts";
 
 const child = (orderId = 1) => StockReserved({ orderId });
 const backfill = { reason: "import of 2019" };
