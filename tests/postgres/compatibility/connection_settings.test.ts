@@ -19,7 +19,7 @@ const OTHER_SERVER = "PGSSLMODE=verify-full&PGSSLROOTCERT=$/other.crt";
 const CERTIFICATES = "PGSSLROOTCERT=$/ca.crt&PGSSLCERT=$/client.crt&PGSSLKEY=$/client.key";
 const NEON = "sslmode=require&channel_binding=require";
 
-describe("connection settings of released programs", () => {
+describe("connection settings of a factory", () => {
   let server: TlsPostgres, plain: PostgresServer;
   const servers = new AsyncDisposableStack();
   before(async () => {
@@ -42,13 +42,11 @@ describe("connection settings of released programs", () => {
       restore.defer(() => void (old === undefined ? delete process.env[name] : process.env[name] = old));
       process.env[name] = value;
     }
-    const { PGSSL } = process.env;
     await using outbox = createOutbox({ storage: postgresStorage(factory), receivers: [] });
     const [row] = await outbox.transaction(async (tx) =>
       await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
     );
     await outbox.storage.wake();
-    assert.equal(process.env.PGSSL, PGSSL);
     return row!.ssl;
   }
 
@@ -60,11 +58,7 @@ describe("connection settings of released programs", () => {
       ["sslmode=require", "PGSSLKEY=$/client.key", true],
       ["sslmode=require", "PGSSLCERT=$/client.crt&PGSSLKEY=$/encrypted.key", true],
       ["sslmode=require", "PGREQUIREAUTH=scram-sha-256", true],
-      ["sslmode=disable", OTHER_SERVER, false],
-      ["sslmode=disable", "PGSSLCERT=$/client.crt&PGSSLKEY=$/client.key", false],
       ["", MISSING, false],
-      ["", "PGSSLROOTCERT=$/other.crt", true],
-      ["", "PGSSLMODE=require", true],
     ];
     for (const [query, variables, isEncrypted] of cases) {
       it(`a ${name} factory connects to ?${query} with ${variables}, also if it ignores its options`, async () => {
@@ -73,12 +67,30 @@ describe("connection settings of released programs", () => {
       });
     }
 
-    it(`a ${name} factory runs without a change to the environment`, async () => {
-      const { env } = process;
-      const seen = new Set<string | undefined>();
-      await usesTls("PGSSLMODE=require", (options) => (seen.add(env.PGSSL), driver(urlOf(""), options)));
-      assert.deepEqual([...seen], [undefined]);
-      assert.ok(process.env === env);
+    it(`a ${name} factory gets the TLS that the environment asks for`, async () => {
+      for (const variables of ["PGSSLMODE=require", "PGREQUIRESSL=1", "PGSSLROOTCERT=$/other.crt"]) {
+        assert.equal(await usesTls(variables, (options) => driver(urlOf(""), options)), true, variables);
+      }
+    });
+
+    it(`a ${name} factory that drops its options is refused if TLS is required`, async () => {
+      const cases: [query: string, variable: string, value: string][] = [
+        ["", "PGREQUIRESSL", "1"],
+        ["", "PGSSLMINPROTOCOLVERSION", "TLSv1.2"],
+        ["sslmode=prefer", "PGSSLMINPROTOCOLVERSION", "TLSv1.2"],
+      ];
+      for (const [query, variable, value] of cases) {
+        await assert.rejects(
+          usesTls(`${variable}=${value}`, ({ max }) => driver(urlOf(query), { max })),
+          new RegExp(`Cannot use ${variable}: this postgres.js client ignores it`),
+        );
+      }
+    });
+
+    it(`a ${name} factory that drops its options connects, with a warning, if TLS is optional`, async () => {
+      const logs = await recordLogs();
+      assert.equal(await usesTls(CERTIFICATES, () => driver(urlOf(""))), false);
+      assert.match(logs.lines("warning").join(), /Ignoring PGSSLCERT/);
     });
 
     it(`a ${name} factory uses certificate variables on loopback only if the server has TLS`, async () => {
@@ -106,10 +118,25 @@ describe("connection settings of released programs", () => {
         for (const ssl of [false, "require", "prefer", { rejectUnauthorized: false }] as const) {
           assert.equal(await usesTls(variables, (options) => driver(urlOf(""), { ...options, ssl })), ssl !== false);
         }
-        assert.equal(await usesTls(variables, (options) => driver(urlOf(""), { ssl: false, ...options })), false);
       }
     });
   }
+
+  it("postgres.js 3 refuses PGSSLMODE for a factory that drops its options or leaves ssl undefined", async () => {
+    const unset: object = { ssl: undefined };
+    const url = urlOf("");
+    for (const factory of [() => postgres(url), (options: object) => postgres(url, { ...options, ...unset })]) {
+      await assert.rejects(usesTls("PGSSLMODE=require", factory), /Cannot use PGSSLMODE: .* ignores it/);
+    }
+  });
+
+  it("sslmode=disable in a factory's URL wins over PGSSLMODE only on postgres.js 4", async () => {
+    const connect = (driver: typeof postgres) =>
+      usesTls("PGSSLMODE=require", (options) => driver(urlOf("sslmode=disable"), options));
+    assert.equal(await connect(postgresJsVersions["postgres.js 4"]), false);
+    // The options of version 3 look the same as if the URL had no mode.
+    assert.equal(await connect(postgresJsVersions["postgres.js 3"]), true);
+  });
 
   for (const [query, variables] of [[NEON, ""], ["", "PGSSLMODE=require&PGCHANNELBINDING=require"]] as const) {
     it(`postgres.js 3 verifies the certificate and warns once for ${query || variables}`, async () => {

@@ -55,12 +55,14 @@ const commandOnly: Case[] = [
   ["sslaccept=strict&sslcert=$/other.crt", "", WRONG_CA],
   ["sslcert=$/client.crt&sslkey=$/encrypted.key&sslpassword=secret", "", TLS, CLIENT],
   ["sslcert=$/client.crt&sslkey=$/encrypted.key", "", /check sslpassword/, CLIENT],
+  ["schema=public&pgbouncer=true&connection_limit=1&keepalives=1&idle_timeout=5&statement_timeout=60000", "", PLAIN],
+  ["colour=red", "", /rejects the parameter colour/],
+];
+const version4Only: Case[] = [
   ["sslmode=require&channel_binding=require", "", TLS, SCRAM],
   ["", "PGCHANNELBINDING=require", /change channel_binding/],
   ["require_auth=scram-sha-256", "", PLAIN, SCRAM],
   ["require_auth=scram-sha-256", "", /change require_auth/],
-  ["schema=public&pgbouncer=true&connection_limit=1&keepalives=1&idle_timeout=5&statement_timeout=60000", "", PLAIN],
-  ["colour=red", "", /rejects the parameter colour/],
 ];
 
 describe("connecting to a Postgres server with TLS", () => {
@@ -71,6 +73,7 @@ describe("connecting to a Postgres server with TLS", () => {
 
   const urlOf = (query: string, authority = "postgres@localhost") =>
     `postgres://${authority}:${server.port}/postgres?${query.replaceAll("$", server.folder)}`;
+  const onVersion4 = (url: string) => postgresStorage(url, { driver: postgresJsVersions["postgres.js 4"] });
   const command = async (url: string) => (await openStorage(url)).storage;
 
   /** How the server sees the session, or the error that the command would print. */
@@ -109,6 +112,7 @@ describe("connecting to a Postgres server with TLS", () => {
   }
 
   run("the command", [...shared, ...commandOnly], command);
+  run("a URL on postgres.js 4", version4Only, onVersion4);
   for (const [name, driver] of Object.entries(postgresJsVersions)) {
     const binding: Case = [
       "sslmode=require&channel_binding=require",
@@ -120,11 +124,11 @@ describe("connecting to a Postgres server with TLS", () => {
   }
   run(
     "a factory that drops options",
-    [["", "PGSSLMODE=require", TLS], ["", "PGSSLMODE=verify-full", WRONG_CA], [
-      "sslrootcert=$/ca.crt",
-      "",
-      /Cannot use sslrootcert/,
-    ]],
+    [
+      ["sslmode=require", "", TLS],
+      ["", "PGSSLMODE=require", /Cannot use PGSSLMODE/],
+      ["sslrootcert=$/ca.crt", "", /Cannot use sslrootcert/],
+    ],
     (url) => postgresStorage(({ max }) => postgres(url, { max })),
   );
 
@@ -151,7 +155,7 @@ describe("connecting to a Postgres server with TLS", () => {
       await outcome(command, urlOf("sslmode=verify-full&sslrootcert=$/ca.crt", `postgres@${down},localhost`)),
       TLS,
     );
-    assert.match(await outcome(command, `postgres://postgres@${down},${down}/postgres`), /DatabaseUnreachable/);
+    assert.match(await outcome(onVersion4, `postgres://postgres@${down},${down}/postgres`), /DatabaseUnreachable/);
   });
 
   it("connects through a socket directory, where the TLS mode does not apply", async () => {
@@ -173,8 +177,8 @@ describe("connecting to a Postgres server with TLS", () => {
     }
   });
 
-  it("migrates and runs with channel binding, and exits with 2 for an untrusted server", async () => {
-    const env = { DATABASE_URL: urlOf("channel_binding=require", SCRAM) };
+  it("migrates and runs with a password, and exits with 2 for an untrusted server", async () => {
+    const env = { DATABASE_URL: urlOf("", SCRAM), PGSSLMODE: "require" };
     for (const args of [["migrate"], ["run", app("function"), "--once"]]) {
       const { code, stderr } = await relay(args, { env });
       assert.equal(code, 0, stderr);

@@ -5,12 +5,11 @@
  *
  * Only the options of postgres.js have an array as `host`, which is how this file tells the drivers apart.
  */
-import process from "node:process";
 import { readVariable } from "../../../util/environment.ts";
 import { logger } from "../../../util/log.ts";
 import { warnOnce } from "../../../util/once.ts";
 import { ConnectionParameters, ConnectionSettingError, type Environment } from "./parameters.ts";
-import { modeOf, type Security, securityOf } from "./security.ts";
+import { type Security, securityOf } from "./security.ts";
 
 const log = logger(["storage", "postgres"]);
 const FILES = ["sslrootcert", "sslcert", "sslkey"];
@@ -28,6 +27,7 @@ interface DriverOptions {
   readonly path?: string | false;
   readonly ssl?: boolean | string | object;
   readonly socket?: unknown;
+  readonly onparameter?: unknown;
   readonly channel_binding?: string;
   /** URL parameters that postgres.js does not know end up here, and are sent to the server. */
   readonly connection?: Record<string, string>;
@@ -40,6 +40,8 @@ export const securedFactories: WeakSet<object> = new WeakSet();
 /**
  * Wraps a factory so that its postgres.js clients get the protection that was asked for, unless its code says
  * otherwise. Other clients cannot be reconfigured. Each setting that is not applied is logged once.
+ *
+ * The wrapper throws a `ConnectionSettingError` if TLS is required and the factory drops the options that enforce it.
  */
 export function secureSource<Source>(source: Source, env: Environment = readVariable): Source {
   const secure = (client: unknown, remake?: Remake): unknown => {
@@ -60,7 +62,7 @@ export function secureSource<Source>(source: Source, env: Environment = readVari
 /**
  * Calls the factory again. postgres.js fixes `ssl` at construction, but a client that never connected needs no closing.
  */
-type Remake = (more?: MissingTls["options"]) => unknown;
+type Remake = (more: object) => unknown;
 
 function optionsOf(client: unknown): DriverOptions | undefined {
   return (client as { options?: DriverOptions } | null | undefined)?.options;
@@ -92,70 +94,47 @@ function secureClient(client: unknown, remake: Remake, parameters: ConnectionPar
 }
 
 /**
- * Calls the factory again with the TLS options that its client lacks. If the factory does not pass them on, tries to
- * set at least the TLS mode through `PGSSL`. A factory that turns TLS off on purpose is obeyed, with a warning.
+ * Calls the factory again with the TLS options that its client lacks. A factory that sets `ssl` itself is obeyed, with
+ * a warning.
  */
 function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionParameters): unknown {
-  const options = optionsOf(client)!;
-  // The parsed options do not show whether TLS is off by choice or by default. It is by choice if it stays off under
-  // another default.
-  const isDisabled = () => options.ssl === false && optionsOf(withDefaultMode("require", remake))?.ssl === false;
   let missing: MissingTls | undefined;
   try {
-    missing = missingTls(options, parameters);
+    missing = missingTls(optionsOf(client)!, parameters);
   } catch (error) {
-    const isSetInCode = options.ssl && typeof optionsOf(remake({ ssl: {} }))!.ssl !== "object";
-    if (!isSetInCode && !isDisabled()) throw error;
+    if (!overridesSsl(remake)) throw error;
     warnOfIgnored(parameters, error);
   }
   if (missing === undefined) return client;
-  if (isDisabled()) {
-    warnOfIgnored(parameters, parameters.error(missing.parameter, "the factory or its URL disables TLS"));
-    return withoutTlsParameters(client);
-  }
 
   const secured = remake(missing.options);
   const { ssl, socket } = optionsOf(secured)!;
   const isApplied = (typeof ssl === "object" || ssl === missing.options.ssl) && socket === missing.options.socket;
   if (isApplied) return withoutTlsParameters(secured);
 
-  // The factory sets `ssl` itself or drops its options. At most a mode can reach the driver.
+  const isOverridden = overridesSsl(remake);
+  const isRequired = typeof missing.options.ssl === "object";
+  if (isRequired && !isAlwaysEncrypted(ssl) && !isOverridden) throw parameters.error(missing.parameter, NOT_PASSED_ON);
+  if (isOverridden && !ssl) {
+    warnOfIgnored(parameters, parameters.error(missing.parameter, "the factory disables TLS"));
+    return withoutTlsParameters(client);
+  }
   for (const name of TLS_PARAMETERS) if (parameters.get(name)) parameters.skip(name, NOT_PASSED_ON);
-  if (options.ssl) return client;
-  const mode = needsBinding(options, parameters) ? "verify-full" : modeOf(parameters) ?? "prefer";
-  const withMode = withDefaultMode(mode === "no-verify" ? "require" : mode === "allow" ? "prefer" : mode, remake);
-  if (optionsOf(withMode)?.ssl) return withMode;
-  warnOfIgnored(parameters, parameters.error(missing.parameter, NOT_PASSED_ON));
   return client;
+}
+
+/** Whether the factory passes its options on, but replaces `ssl` with a mode or `false`. */
+function overridesSsl(remake: Remake): boolean {
+  // Only another option can tell this from a factory that drops them all.
+  const marker = (): void => {};
+  const { ssl, onparameter } = optionsOf(remake({ ssl: {}, onparameter: marker }))!;
+  return onparameter === marker && ssl !== undefined && typeof ssl !== "object";
 }
 
 /** Removes the TLS parameters that postgres.js would send to the server, which rejects them as unknown settings. */
 function withoutTlsParameters(client: unknown): unknown {
   for (const name of [...TLS_PARAMETERS, "sslpassword"]) delete optionsOf(client)!.connection?.[name];
   return client;
-}
-
-/**
- * Makes a client that sees `PGSSL`, which postgres.js reads if neither the code nor the URL sets a mode. The
- * environment is shared with other threads and is not written: `process.env` is a view of it during this synchronous
- * call.
- *
- * @returns undefined if the driver does not read this `process.env`, as in some bundles
- */
-function withDefaultMode(mode: string, remake: Remake): unknown {
-  const { env } = process;
-  let wasRead = false;
-  const get = (_: unknown, name: string | symbol): unknown => {
-    wasRead ||= name === "PGAPPNAME"; // read for every client
-    return name === "PGSSL" ? mode : Reflect.get(env, name);
-  };
-  Reflect.set(process, "env", new Proxy(env, { get }));
-  try {
-    const client = remake();
-    return wasRead ? client : undefined;
-  } finally {
-    Reflect.set(process, "env", env);
-  }
 }
 
 /** The options that a postgres.js client lacks, and a parameter that asks for them. */
@@ -186,6 +165,10 @@ function canBind(options: DriverOptions): boolean {
 /** Whether channel binding is required, and this driver lacks it. */
 function needsBinding(options: DriverOptions, parameters: ConnectionParameters): boolean {
   return !canBind(options) && parameters.get("channel_binding")?.trim().toLowerCase() === "require";
+}
+
+function isAlwaysEncrypted(ssl: DriverOptions["ssl"]): boolean {
+  return Boolean(ssl) && ssl !== "allow" && ssl !== "prefer";
 }
 
 function isVerified(ssl: DriverOptions["ssl"]): boolean {

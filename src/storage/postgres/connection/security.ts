@@ -98,7 +98,7 @@ function requiredAuth(parameters: ConnectionParameters): string | undefined {
 }
 
 /** `sslmode` or one of its aliases. Any of them in the connection string overrides all variables. */
-export function modeOf(parameters: ConnectionParameters): Mode | undefined {
+function modeOf(parameters: ConnectionParameters): Mode | undefined {
   const names = ["sslmode", "ssl", "requiressl"].filter((name) => parameters.get(name) !== undefined);
   const name = names.find((name) => parameters.isGiven(name)) ?? names[0];
   if (name === undefined) return undefined;
