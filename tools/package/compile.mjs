@@ -5,8 +5,18 @@
  * They may run inside node_modules, where Node refuses TypeScript.
  * @module
  */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import {
+  appendFileSync,
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join, posix, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runTool } from "./run_tool.mjs";
 
@@ -30,6 +40,18 @@ const TSC = { name: "typescript", version: sourceManifest.devDependencies.typesc
 const TARGET = "es2025";
 const TSC_OPTIONS = ["--ignoreConfig", "--module", "nodenext", "--target", TARGET, "--lib", "esnext"];
 
+/**
+ * Each of these begins a chunk of the main entry point. A single chunk would load more slowly under Deno, and would
+ * enlarge the bundle of a module that only declares events.
+ */
+const LAYERS = [
+  "./src/declaration/event.ts",
+  "./src/firing/fire.ts",
+  "./src/delivery/pipeline.ts",
+  "./src/outbox.ts",
+  "./src/relay/relay.ts",
+];
+
 /** With this line in the declarations, applications need no `lib` setting. */
 const DISPOSABLE_LIB = '/// <reference lib="esnext.disposable" />\n';
 
@@ -42,22 +64,59 @@ export function compile(folder) {
   const declarations = reachableDeclarations(folder);
   for (const file of readdirSync(folder, { recursive: true })) {
     const path = resolve(folder, file);
-    if (path.endsWith(".js")) writeFileSync(path, restoreClassNames(withoutBareImports(readFileSync(path, "utf8"))));
-    else if (declarations.has(path)) writeFileSync(path, DISPOSABLE_LIB + readFileSync(path, "utf8"));
+    if (path.endsWith(".js")) edit(path, (text) => restoreClassNames(withoutBareImports(text)));
+    else if (declarations.has(path)) edit(path, (text) => DISPOSABLE_LIB + text);
     else if (path.endsWith(".d.ts")) rmSync(path);
   }
 }
 
+function edit(path, change) {
+  writeFileSync(path, change(readFileSync(path, "utf8")));
+}
+
 /** Loading a file per source module would double the import time. Entry points share chunks, and so their state. */
 function bundle(folder) {
-  runTool(ESBUILD, [
-    ...["--bundle", "--splitting", "--packages=external", "--format=esm", "--platform=node", `--target=${TARGET}`],
-    // The application's tsconfig.json may be in a parent folder.
-    ...[`--outdir=${folder}`, "--outbase=.", "--tsconfig-raw={}", "--log-level=warning"],
-    ...Object.values(entryPoints),
-    // This module compares its URL with relay.js's to detect an application's bundle, so it needs a file of its own.
-    "./src/cli/entry_point.ts",
-  ]);
+  const copy = realpathSync(mkdtempSync(join(tmpdir(), "owed-source-")));
+  try {
+    for (const path of ["mod.ts", "relay.ts", "src"]) cpSync(path, join(copy, path), { recursive: true });
+    // Without the manifest's `sideEffects`, which would let esbuild drop the imports that are added next.
+    writeFileSync(join(copy, "package.json"), '{ "type": "module" }');
+    importMainEverywhere(copy);
+    esbuild(copy, [
+      ...["--splitting", `--outdir=${resolve(folder)}`, "--outbase=."],
+      ...Object.values(entryPoints),
+      // This module compares its URL with relay.js's to detect an application's bundle, so it needs a file of its own.
+      "./src/cli/entry_point.ts",
+      ...LAYERS,
+    ]);
+  } finally {
+    rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+/**
+ * esbuild makes a chunk for each combination of entry points that share code. That would cut the main entry point into
+ * dozens of files, and every application would pay for loading them. Code that all entry points import stays together.
+ */
+function importMainEverywhere(copy) {
+  esbuild(copy, [entryPoints["."], "--outfile=main.js", "--metafile=main.json"]);
+  const { inputs } = JSON.parse(readFileSync(join(copy, "main.json"), "utf8"));
+  const loaded = new Set([posix.normalize(entryPoints["."])]);
+  for (const file of loaded) {
+    for (const { path, kind, external } of inputs[file].imports) {
+      if (kind === "import-statement" && !external) loaded.add(path);
+    }
+  }
+  const statement = `\nimport ${JSON.stringify(join(copy, entryPoints["."]))};\n`;
+  for (const file of readdirSync(copy, { recursive: true })) {
+    if (file.endsWith(".ts") && !loaded.has(file.replaceAll("\\", "/"))) appendFileSync(join(copy, file), statement);
+  }
+}
+
+function esbuild(cwd, args) {
+  const flags = ["--bundle", "--packages=external", "--format=esm", "--platform=node", `--target=${TARGET}`];
+  // The application's tsconfig.json may be in a parent folder.
+  runTool(ESBUILD, [...flags, "--tsconfig-raw={}", "--log-level=warning", ...args], { cwd });
 }
 
 function emitDeclarations(folder) {
@@ -96,6 +155,6 @@ function restoreClassNames(text) {
 /** The absolute paths of the declaration files that the entry points import, directly or not. */
 function reachableDeclarations(folder) {
   const roots = Object.values(entryPoints).map((entry) => resolve(folder, `${entry.slice(0, -".ts".length)}.d.ts`));
-  const lines = runTool(TSC, [...TSC_OPTIONS, "--listFilesOnly", ...roots], "pipe").trim().split("\n");
+  const lines = runTool(TSC, [...TSC_OPTIONS, "--listFilesOnly", ...roots], { output: "pipe" }).trim().split("\n");
   return new Set(lines.map((line) => resolve(line.trim())));
 }

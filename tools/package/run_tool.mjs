@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { basename } from "node:path";
+import { basename, resolve } from "node:path";
 import process from "node:process";
 
 /**
@@ -12,19 +12,19 @@ import process from "node:process";
  *
  * @param {{ name: string, version: string, executable: string }} tool
  * @param {string[]} args
- * @param {number | "ignore" | "pipe"} output where it prints. The default is standard error, because scripts read the
- * output of `npm pack`.
+ * @param {{ cwd?: string, output?: number | "ignore" | "pipe" }} options `output` is where it prints. The default is
+ * standard error, because scripts read the output of `npm pack`.
  * @returns {string | null} the output, if it is piped
  */
-export function runTool(tool, args, output = 2) {
+export function runTool(tool, args, { cwd, output = 2 } = {}) {
   const [command, ...prefix] = commandFor(tool);
-  return execFileSync(command, [...prefix, ...args], { stdio: ["ignore", output, 2], encoding: "utf8" });
+  return execFileSync(command, [...prefix, ...args], { cwd, stdio: ["ignore", output, 2], encoding: "utf8" });
 }
 
 /** If the tool is not installed, the calling package manager fetches it. */
 function commandFor({ name, version, executable }) {
   const runtime = process.versions.deno ? [process.execPath, "run", "--quiet", "-A"] : [process.execPath];
-  const installed = `node_modules/${name}/bin/${executable}`;
+  const installed = resolve(`node_modules/${name}/bin/${executable}`);
   if (existsSync(installed)) {
     // esbuild's install script replaces its launcher with the native program.
     return readFileSync(installed, "latin1").startsWith("#!") ? [...runtime, installed] : [installed];
