@@ -121,7 +121,7 @@ function installNewest(folder: string): void {
   const path = join(folder, "package.json");
   const manifest = JSON.parse(readFileSync(path, "utf8"));
   const upgraded = new Set<string>();
-  for (const group of [manifest.dependencies, manifest.devDependencies, manifest.optionalDependencies]) {
+  for (const group of [manifest.dependencies, manifest.devDependencies]) {
     for (const name of Object.keys(group ?? {}).filter((name) => !TEST_TOOLS.test(name))) {
       group[name] = RANGES[name] ?? "latest";
       upgraded.add(name);

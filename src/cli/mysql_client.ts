@@ -1,4 +1,5 @@
 import type { mysqlStorage } from "../storage/mysql/mod.ts";
+import { missingDriverAdvice } from "../util/install_command.ts";
 import { UsageError } from "./exit_codes.ts";
 import { parseMysqlUrl } from "./mysql_url.ts";
 import { printNotice } from "./output.ts";
@@ -41,15 +42,11 @@ export async function mysqlTarget(text: string, probesTls: boolean): Promise<Mys
 
 async function loadDriver(address: string): Promise<Driver> {
   try {
-    // The cast hides the import from type checkers and from JSR, which would make mysql2 a dependency of every user.
+    // The cast hides the import from type checkers and from JSR, which would give the library a copy of its own.
     // Bundlers still include the package if it is installed, and accept its absence inside `try`.
     return (await import("mysql2/promise" as string)).default;
   } catch (cause) {
-    throw new Error(
-      `Cannot open ${address}: mysql2 does not load; add it to your application with "npm install mysql2", ` +
-        `"bun add mysql2" or "deno add npm:mysql2"`,
-      { cause },
-    );
+    throw new Error(`Cannot open ${address}: ${missingDriverAdvice("mysql2")}`, { cause });
   }
 }
 

@@ -17,7 +17,7 @@ import { importApp } from "./import_app.ts";
 import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
 import { didYouMean, printNotice } from "./output.ts";
-import { databaseLabel, type OpenedStorage, openStorage } from "./open_storage.ts";
+import { databaseLabel, type OpenedStorage, openPlaceholder, openStorage } from "./open_storage.ts";
 import { checkOwnDatabases, namespaceOf, warnOfLateVariables, warnOfUnusedNamespace } from "./unused_settings.ts";
 import process from "node:process";
 import { MODULE_PLACEHOLDER, setInvocation } from "../util/command_line.ts";
@@ -193,7 +193,7 @@ async function openFunction(
   const configured = await openConfigured(request);
   const usesShopFile = configured === undefined && tables !== undefined && !isMigration;
   // Without a database, the function is still called: it may not use its argument, or only be asked for declarations.
-  const opened = configured ?? await (usesShopFile ? openShopFile() : openStorage(":memory:"));
+  const opened = configured ?? await (usesShopFile ? openShopFile() : openPlaceholder(noDatabase));
   const outbox = await buildOutbox(exported as () => unknown, opened.storage, name);
   // The function may ignore its argument. A wrapper of that storage forwards its migrations; see `completeStorage`.
   if (outbox.storage.migrations[0] !== opened.storage.migrations[0]) {

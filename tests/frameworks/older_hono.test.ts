@@ -9,7 +9,9 @@ const OUTBOX = `
   export default (storage) => createOutbox({ storage, receivers: [] });`;
 
 // npm itself refuses that version without this flag.
-const app = await installApplication(["hono@4.5.8", "@logtape/logtape", "--legacy-peer-deps"], { "outbox.js": OUTBOX });
+const app = await installApplication(["hono@4.5.8", "@logtape/logtape", "@libsql/client", "--legacy-peer-deps"], {
+  "outbox.js": OUTBOX,
+});
 
 it("a relay beside a Hono before 4.7 says to upgrade it", async () => {
   const owed = (...args: string[]) =>

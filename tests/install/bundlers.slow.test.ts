@@ -3,7 +3,7 @@ import { installApplication } from "../frameworks/application.ts";
 import { type Bundler, bundlesTheCommand, runsOnImportAlone } from "./bundles.ts";
 import { run } from "./project.ts";
 
-const app = await installApplication(["rolldown@1.6.0"], {});
+const app = await installApplication(["rolldown@1.6.0", "@libsql/client"], {});
 
 describe("a minified bundle by Rolldown", () => {
   const flags = ["--platform=node", "--minify", "--no-codeSplitting", "--external=@libsql/client,mysql2/promise"];

@@ -76,13 +76,20 @@ const PRINT_VERSIONS = String.raw`
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 for (const name of process.argv.slice(2)) {
-  const [folder] = createRequire(import.meta.url).resolve(name).match(/.*node_modules\/[^/]+/);
+  const [folder] = createRequire(import.meta.url).resolve(name).match(/.*node_modules\/(@[^/]+\/)?[^/]+/);
   console.log(JSON.parse(readFileSync(folder + "/package.json", "utf8")).version);
 }
 `.trimStart();
 
-/** The oldest postgres.js 3 that owed itself accepts. */
-const OWED_POSTGRES: string = JSON.parse(readText("package.json")).dependencies.postgres.replace("^", "");
+/** Not the latest releases of packages that owed uses too. */
+const LOCKED = {
+  "@hono/node-server": "2.0.0",
+  "dotenv": "18.0.0",
+  "hono": "4.7.11",
+  "postgres": "3.4.5",
+  "standardwebhooks": "1.0.0",
+  "uuid": "14.0.0",
+};
 
 const clone = await freshClone();
 await run(workspace, "sh", "-ec", commandsOf("Build the package", clone));
@@ -135,14 +142,12 @@ describe("an existing project", { concurrency: 2 }, () => {
     describe(`that uses ${manager}`, { concurrency: 1 }, () => {
       const { program, lockfile, frozen, exec, runtime } = MANAGERS[manager]!;
       const heading = nameOf(manager);
-      // Deno raises an earlier postgres.js to the version that owed depends on, as limits.md says.
-      const locked = { hono: "4.7.11", postgres: manager === "Deno" ? OWED_POSTGRES : "3.4.5" };
       const registryRequests: unknown[] = [];
       const cleanup = new DisposableStack();
       let project: Terminal;
 
       before(async () => {
-        const original = await createProject(manager, locked);
+        const original = await createProject(manager, LOCKED);
         const registry = await listen(({ url }, response) => {
           registryRequests.push(url);
           response.writeHead(404).end();
@@ -164,8 +169,8 @@ describe("an existing project", { concurrency: 2 }, () => {
       after(() => cleanup.dispose());
 
       it("keeps its versions", async () => {
-        const versions = await project.run(`${runtime} versions.mjs ${Object.keys(locked).join(" ")}`);
-        assert.deepEqual(versions.trim().split("\n"), Object.values(locked));
+        const versions = await project.run(`${runtime} versions.mjs ${Object.keys(LOCKED).join(" ")}`);
+        assert.deepEqual(versions.trim().split("\n"), Object.values(LOCKED));
       });
 
       it("depends neither on the clone of owed nor on its development dependencies", () => {
@@ -182,6 +187,12 @@ describe("an existing project", { concurrency: 2 }, () => {
         await terminal.run(`${exec}vite build --ssr src/server.ts\nowed migrate ./src/outbox.ts`);
         assert.equal(await terminal.run(`${runtime} dist/server.*js`), "status 201\n");
         assert.match(await terminal.run("owed ./src/outbox.ts --once"), /^receipt for order 7$/m);
+      });
+
+      it("lends its driver to a command without a module, and gets no other", async () => {
+        await using database = await freshDatabase();
+        assert.match(await project.with({ DATABASE_URL: database.url }).run("owed migrate"), /applied/i);
+        assert.doesNotMatch(readFileSync(join(project.cwd, lockfile), "utf8"), /postgres@(npm:)?\^?4|@libsql\/core/);
       });
 
       it("has asked no registry for owed", () => assert.deepEqual(registryRequests, []));

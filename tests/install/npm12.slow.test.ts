@@ -3,7 +3,7 @@
  * @module
  */
 import assert from "node:assert/strict";
-import { cpSync, readFileSync } from "node:fs";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { aliasesOf, commandsOf } from "./guide.ts";
@@ -15,7 +15,12 @@ const clone = await freshClone();
 const { profile } = await terminalWith("npm 12");
 const fromGit = commandsOf("Git URLs and source copies", clone).split("\n")[0]!;
 
-const newProject = (name: string) => new Terminal(newApplication(name), profile);
+function newProject(name: string): Terminal {
+  const folder = newApplication(name);
+  const manifest = { type: "module", dependencies: { "@libsql/client": "0.18" } };
+  writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+  return new Terminal(folder, profile);
+}
 
 /** Node refuses TypeScript in node_modules, so this also shows that the package was compiled. */
 async function assertDelivers(project: Terminal): Promise<void> {

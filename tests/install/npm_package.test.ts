@@ -26,7 +26,7 @@ describe("the npm package, built from a fresh clone", () => {
 
   before(async () => {
     const tarball = await buildPackage(await freshClone());
-    const pinned = ["typescript", "pg", "mysql2"].map((name) => `${name}@${devDependencies[name]}`);
+    const pinned = ["typescript", "pg", "postgres", "mysql2"].map((name) => `${name}@${devDependencies[name]}`);
     await run(app, "npm", "install", tarball, "@libsql/client", ...pinned);
   });
 

@@ -159,10 +159,10 @@ describe("the release workflow", () => {
   }
 
   const scripts = {
-    npm: "npm install @owed/outbox\nnpx --no -- owed ./outbox.ts --once",
-    bun: "bun add @owed/outbox\nbun run --bun owed ./outbox.ts --once",
+    npm: "npm install @owed/outbox @libsql/client\nnpx --no -- owed ./outbox.ts --once",
+    bun: "bun add @owed/outbox @libsql/client\nbun run --bun owed ./outbox.ts --once",
     deno: `echo '{ "minimumDependencyAge": 0 }' > deno.json
-      deno add npm:@owed/outbox
+      deno add npm:@owed/outbox npm:@libsql/client
       deno check outbox.ts entry_points.ts
       deno run -A @owed/outbox/relay ./outbox.ts --once`,
   };

@@ -69,14 +69,11 @@ describe("a workspace with two versions of Hono", { concurrency: 2 }, () => {
     });
   }
 
-  it("has one Drizzle under pnpm 10 once each of its packages lists postgres.js", async () => {
+  it("keeps one Drizzle under pnpm 10", async () => {
     const terminal = await createWorkspace("pnpm 10", { "drizzle-orm": "^0.45.0" });
     const copies = () =>
       new Set(["web", "worker"].map((name) => realpathSync(join(terminal.cwd, name, "node_modules/drizzle-orm")))).size;
     await installInRoot(terminal, "pnpm 10");
-    await terminal.run("pnpm dedupe");
-    assert.equal(copies(), 2);
-    await terminal.run("cd web\npnpm add postgres@^3\npnpm dedupe");
     assert.equal(copies(), 1);
   });
 });

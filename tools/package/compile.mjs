@@ -65,7 +65,7 @@ export function compile(folder) {
   for (const file of readdirSync(folder, { recursive: true })) {
     const path = resolve(folder, file);
     if (path.endsWith(".js")) edit(path, (text) => restoreClassNames(withoutBareImports(text)));
-    else if (declarations.has(path)) edit(path, (text) => DISPOSABLE_LIB + text);
+    else if (declarations.has(path)) edit(path, (text) => DISPOSABLE_LIB + withLineDirectives(text));
     else if (path.endsWith(".d.ts")) rmSync(path);
   }
 }
@@ -139,6 +139,11 @@ function emitDeclarations(folder) {
  */
 function withoutBareImports(text) {
   return text.replace(/^import "[./]+chunk-\w+\.js";\n/gm, "");
+}
+
+/** tsc keeps a directive only if it is written as JSDoc, and Deno obeys it only as a line comment. */
+function withLineDirectives(text) {
+  return text.replace(/^\/\*\* (@ts-ignore .*) \*\/$/gm, "// $1");
 }
 
 /**

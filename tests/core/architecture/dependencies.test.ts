@@ -6,7 +6,11 @@ import { importsOf, packageOf, readText, sourceFiles } from "../../support/sourc
 type Versions = Record<string, string>;
 const manifest = JSON.parse(readText("package.json"));
 const deno = JSON.parse(readText("deno.json"));
-const dependencies: Versions = { ...manifest.dependencies, ...manifest.peerDependencies };
+const optionalPeers = Object.keys(manifest.peerDependenciesMeta);
+const requiredPeers = Object.entries<string>(manifest.peerDependencies).filter(([name]) =>
+  !optionalPeers.includes(name)
+);
+const dependencies: Versions = { ...manifest.dependencies, ...Object.fromEntries(requiredPeers) };
 const all: Versions = { ...dependencies, ...manifest.devDependencies };
 
 describe("dependencies", () => {
@@ -16,17 +20,16 @@ describe("dependencies", () => {
   });
 
   it("required peers are also development dependencies, where Deno reads their range", () => {
-    for (const [name, range] of Object.entries<string>(manifest.peerDependencies)) {
-      if (manifest.peerDependenciesMeta?.[name]?.optional) continue;
+    for (const [name, range] of requiredPeers) {
       // Deno cannot import a range with "||". With "*", a clone in a workspace shares the application's version.
       assert.equal(manifest.devDependencies[name], range.includes("||") ? "*" : range, name);
     }
   });
 
-  it("optional packages are also dependencies, because Deno reads only those", () => {
-    for (const [name, range] of Object.entries<string>(manifest.optionalDependencies)) {
-      assert.equal(manifest.dependencies[name], range, name);
-      assert.equal(manifest.devDependencies[name], undefined, `npm install --omit=dev would leave out ${name}`);
+  it("drivers are optional peers of any version, so that installing owed neither adds nor upgrades one", () => {
+    assert.deepEqual(optionalPeers, ["@libsql/client", "mysql2", "postgres"]);
+    for (const name of optionalPeers) {
+      assert.deepEqual([manifest.peerDependencies[name], manifest.dependencies[name]], ["*", undefined], name);
     }
   });
 
@@ -35,7 +38,7 @@ describe("dependencies", () => {
     const manifests = ["tools", "tools/better_sqlite3", "bench/peers"]
       .map((folder) => JSON.parse(readText(`${folder}/package.json`)));
     const versions = [{ devDependencies: unpublished }, ...manifests].flatMap((each) =>
-      Object.entries<string>({ ...each.dependencies, ...each.devDependencies, ...each.optionalDependencies })
+      Object.entries<string>({ ...each.dependencies, ...each.devDependencies })
     );
     const loose = versions.filter(([, version]) => !/^(npm:@?[^@]+@)?\d+\.\d+\.\d+(-[\w.]+)?$/.test(version));
     assert.deepEqual(loose, [], "Write the version that was tested, without a range");
@@ -65,9 +68,10 @@ describe("dependencies", () => {
         importsOf(file).map(({ specifier }) => packageOf(specifier))
           .filter((name) => name && name !== manifest.name && !(name in listed)).map((name) => `${file.path}: ${name}`)
       );
-    // The command line opens whichever driver is installed, and "pg" is for the caller to bring.
-    const published = missing(["mod.ts", "relay.ts", "src"], { ...dependencies, pg: "" });
-    assert.deepEqual(published, [], "Add it to dependencies in package.json");
+    const published = missing(["mod.ts", "relay.ts", "src"], dependencies);
+    // JSR would make a dependency of any other import of a driver. The build for JSR replaces this file.
+    const driverTypes = ["src/storage/postgres/installed_driver.ts: postgres"];
+    assert.deepEqual(published, driverTypes, "Add it to dependencies in package.json");
     // The framework tests quote the sources of applications, which install their own packages.
     const others = missing(["tests", "bench", "examples", "tools"], all).filter((line) =>
       !line.startsWith("tests/frameworks/")

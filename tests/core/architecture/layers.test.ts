@@ -15,7 +15,6 @@ const packages: Record<string, { where: string | string[]; onlyDynamic?: true }>
   // The library asks for loggers in one place; only the command, which owns its process, configures them.
   "@logtape/logtape": { where: ["src/util/log.ts", "src/cli/logging.ts"] },
   "postgres": { where: "src/storage/postgres/", onlyDynamic: true },
-  "postgres4": { where: "src/storage/postgres/", onlyDynamic: true },
   "pg": { where: "src/cli/", onlyDynamic: true },
   "mysql2": { where: "src/cli/", onlyDynamic: true },
   "@libsql/client": { where: "src/cli/", onlyDynamic: true },

@@ -100,10 +100,6 @@ describe("the warning about standbys", () => {
     assert.deepEqual(await warningsOf(open, postgres3), []);
   });
 
-  it("is not printed for the copy of postgres.js that a bare URL and the command use", async () => {
-    assert.deepEqual(await warningsOf((url) => postgresStorage(url + READ_WRITE), postgres3), []);
-  });
-
   it("is not printed for pg", async () => {
     const open: Open = (url) =>
       postgresStorage((options) => new Pool({ connectionString: url + READ_WRITE, ...options }));

@@ -34,7 +34,7 @@ it("fires and delivers on a URL, and closes its connections", async () => {
   await waitFor(async () => (await sessions()).length === 0, { what: "the connections to close" });
 });
 
-it("opens a URL with the given driver, and with version 3 by default", async () => {
+it("opens a URL with the given driver, and with the installed one by default", async () => {
   await using database = await freshDatabase();
   // Only version 4 has `batch`.
   for (const [driver, isVersion4] of [[undefined, false], [postgres3, false], [postgres4, true]] as const) {
@@ -92,7 +92,7 @@ it("refuses a driver that is not postgres.js, or that cannot apply the URL's set
   assert.throws(() => postgresStorage(postgres4(url), { driver: postgres4 }), /remove it, or pass a URL/);
   assert.throws(
     () => postgresStorage(`${url}?channel_binding=require`, { driver: postgres3 }),
-    /Cannot enforce channel_binding .* install postgres.js 4/,
+    /Cannot enforce channel_binding .* upgrade with "[^"]*postgres@4"/,
   );
 });
 
