@@ -1,5 +1,5 @@
 import process from "node:process";
-import { getConfig, getLogger, type Logger } from "@logtape/logtape";
+import { getConfig, getLogger, inspectLogger, type Logger } from "@logtape/logtape";
 import { printRecord, type Properties } from "./console_log.ts";
 import { currentOutboxName } from "./outbox_name.ts";
 import { realTimers } from "./clock.ts";
@@ -35,8 +35,8 @@ function wrap(base: Logger, bound: Properties): Logger {
 
 /** Whether the application has decided where this logger's records go, even if that is nowhere. */
 export function isCovered(log: Logger): boolean {
-  return log.isEnabledFor("fatal") ||
-    (getConfig()?.loggers ?? []).some(({ category }) => [category].flat().every((part, i) => part === log.category[i]));
+  // Not `getConfig()`, which misses the configuration of another copy of LogTape, such as JSR's.
+  return log.isEnabledFor("fatal") || inspectLogger(log.category).loggers.some(({ configured }) => configured);
 }
 
 /** The CLI's LogTape configuration, whose only sink is stderr. */

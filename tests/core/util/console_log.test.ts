@@ -32,6 +32,10 @@ it("prints until the configuration covers the library, and counts repeats", asyn
   ]);
 });
 
+it("prints nothing if another copy of LogTape has turned the library's logs off", async () => {
+  assert.deepEqual(await printed("another copy"), []);
+});
+
 it("prints similar once-only warnings, but not again for the outbox of each request", async () => {
   const lines = await printed("outbox per request");
   assert.deepEqual(lines.map((line) => /receiver (\w+) is slow/.exec(line)?.[1]), ["mail", "ledger", "search"]);

@@ -1,4 +1,5 @@
 /** An application that starts without a logging configuration. Its argument names the scenario. */
+import { createRequire } from "node:module";
 import process from "node:process";
 import { type Config, configure } from "@logtape/logtape";
 import { logger } from "../../../src/util/log.ts";
@@ -47,6 +48,13 @@ const scenarios: Record<string, () => unknown> = {
       await configure({ sinks: { own: () => {} }, loggers, reset: true });
       log.warn(name);
     }
+  },
+  async "another copy"() {
+    const copy: { configure: typeof configure } = createRequire(import.meta.url)("@logtape/logtape");
+    if (copy.configure === configure) throw new Error("require() returned the same copy of LogTape");
+    const loggers = [["owed"], ["logtape", "meta"]].map((category) => ({ category, lowestLevel: null }));
+    await copy.configure({ sinks: {}, loggers });
+    levels();
   },
   async "outbox per request"() {
     const { warnOnce } = await import("../../../src/util/once.ts");
