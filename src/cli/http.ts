@@ -117,8 +117,11 @@ export class HealthServer implements AsyncDisposable {
     if (this.#server) return;
     const { host, port } = this.#settings;
     const { serveApp } = await import("../http/serve.ts").catch((cause) => {
-      const advice = "upgrade the application's Hono to 4.7 or later, or pass --no-http";
-      throw new Error(`Cannot serve the probes: Hono's server does not load; ${advice}`, { cause });
+      // The server imports this helper, which an older Hono lacks.
+      const remedy = /defineWebSocketHelper/.test(String(cause))
+        ? "upgrade the application's Hono to 4.7 or later"
+        : "check that hono and @hono/node-server are installed, and that no import map redirects them";
+      throw new Error(`Cannot serve the probes: Hono's server does not load; ${remedy}, or pass --no-http`, { cause });
     });
     try {
       this.#server = await serveApp({ fetch: (...request) => this.#app!.fetch(...request) }, host, port);
