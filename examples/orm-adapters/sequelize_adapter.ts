@@ -1,5 +1,5 @@
 /**
- * The `withOrm` adapter for Sequelize on `pg`. See docs/guides/orms.md#other-orms.
+ * The `withOrm` adapter for Sequelize on `pg` or mysql2. See docs/guides/orms.md#sequelize.
  * @module
  */
 import { QueryTypes, type Sequelize, Transaction } from "sequelize";
@@ -9,10 +9,12 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
   return {
     name: "Sequelize",
     join(transaction) {
-      if (!(transaction instanceof Transaction)) return undefined;
+      if (!(transaction instanceof Transaction) || hasEnded(transaction)) return undefined;
+      const connection = () => Reflect.get(transaction, "connection");
       return {
         query: (text, bind) => sequelize.query(text, { bind, transaction, type: QueryTypes.SELECT }),
-        pgClient: () => Reflect.get(transaction, "connection"),
+        connection,
+        pgClient: connection,
       };
     },
     transaction(client, work) {
@@ -21,4 +23,10 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
       return Object.create(sequelize, { connectionManager: { value: manager } }).transaction(work);
     },
   };
+}
+
+/** An ended transaction still refers to its connection, which may serve another request by now. */
+function hasEnded(transaction: Transaction): boolean {
+  const parent = Reflect.get(transaction, "parent");
+  return Boolean(Reflect.get(transaction, "finished") || parent && hasEnded(parent));
 }

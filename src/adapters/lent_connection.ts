@@ -2,6 +2,7 @@
  * Wraps the connection of one of the outbox's transactions so that an ORM can use it like one from its pool. The ORM's
  * own `BEGIN`, `COMMIT`, `ROLLBACK` and `release()` do nothing, because the outbox owns the transaction.
  */
+import { EventEmitter } from "node:events";
 import { hasMethods, LENT_CLIENT } from "../firing/join_orm.ts";
 import { boundaryIn, type DatabaseKind } from "../storage/connection/boundaries.ts";
 import type { LentConnection } from "./adapter.ts";
@@ -57,6 +58,8 @@ function lentMysql({ connection }: { connection: MysqlHandle }, skips: Skips): L
     const isSkipped = boundaryIn(text, "mysql") !== undefined && skips(text, "mysql");
     if (!isSkipped || typeof callback !== "function") return connection[method](...args);
     queueMicrotask(() => callback(null, { affectedRows: 0, insertId: 0, warningStatus: 0 }));
+    // mysql2 returns its command, an emitter, which Sequelize configures.
+    return new EventEmitter();
   };
   const withPromise = (method: "query" | "execute") => (...args: unknown[]): Promise<unknown> =>
     new Promise((resolve, reject) => {

@@ -32,7 +32,8 @@ export type OrmAccess = { readonly client: unknown } | {
 /** Joins the transaction of a driver, of a built-in ORM, or of the storage's own adapter. */
 export function joinAny<Client>(storage: Storage<Client>, trx: unknown): StorageTransaction<Client> {
   if (storage.orm !== undefined) return storage.join(trx);
-  const access = joinPrisma(trx) ?? joinDrizzle(trx) ?? joinKysely(trx) ?? joinKnex(trx) ?? joinTypeorm(trx);
+  const access = joinPrisma(trx) ?? joinDrizzle(trx) ?? joinKysely(trx) ?? joinKnex(trx) ?? joinTypeorm(trx) ??
+    joinSequelize(trx);
   return storage.join(access === undefined ? trx : joinable(trx, access));
 }
 
@@ -75,8 +76,12 @@ export function drizzleSession(
   return { session, kind };
 }
 
-/** In the outbox's own transactions, Drizzle may be given a wrapper of the client. This property holds the real one. */
+/** In the outbox's own transactions, an ORM may be given a wrapper of the client. This property holds the real one. */
 export const LENT_CLIENT: unique symbol = Symbol.for("owed.lentClient");
+
+function realClient(client: unknown): unknown {
+  return Object(client)[LENT_CLIENT] ?? client;
+}
 
 /** Unwraps a Drizzle transaction; undefined for other libraries' values. */
 export function joinDrizzle(value: unknown): OrmAccess | undefined {
@@ -84,8 +89,7 @@ export function joinDrizzle(value: unknown): OrmAccess | undefined {
   if (session === undefined) return undefined;
   rejectUnsupportedDrizzle(value);
   if (!hasMethods(value, "rollback")) throw notATransaction("Drizzle", "db.transaction()");
-  const client = session.tx ?? session.client;
-  return { client: Object(client)[LENT_CLIENT] ?? client };
+  return { client: realClient(session.tx ?? session.client) };
 }
 
 /** Throws for the drivers of Drizzle that cannot be used, and names the one to use instead. */
@@ -189,7 +193,7 @@ export function joinPrisma(value: unknown): OrmAccess | undefined {
 export function prismaOnMysql(): TypeError {
   return new TypeError(
     "Cannot use Prisma on MySQL: its adapter uses the mariadb driver, and the outbox needs mysql2; write the change " +
-      "with the client of outbox.transaction, or with Drizzle, Kysely, Knex or TypeORM",
+      "with the client of outbox.transaction, or with Drizzle, Kysely, Knex, Sequelize or TypeORM",
   );
 }
 
@@ -249,6 +253,26 @@ export function joinTypeorm(value: unknown): OrmAccess | undefined {
     connection,
     pgClient: connection,
   };
+}
+
+/** The private members of Sequelize's `Transaction`. */
+interface SequelizeTransaction {
+  readonly connection: unknown;
+  readonly finished?: "commit" | "rollback";
+  /** Set for a savepoint. */
+  readonly parent?: SequelizeTransaction;
+}
+
+/** Unwraps a Sequelize transaction; undefined for other libraries' values. */
+function joinSequelize(value: unknown): OrmAccess | undefined {
+  if (hasMethods(value, "getQueryInterface")) throw notATransaction("Sequelize", "sequelize.transaction()");
+  if (!hasMethods<SequelizeTransaction>(value, "afterCommit", "prepareEnvironment")) return undefined;
+  // An ended transaction still refers to its connection, which may serve another request by now. On MySQL, Sequelize
+  // ends a transaction at a deadlock, even if its callback catches the error and goes on.
+  for (let trx: SequelizeTransaction | undefined = value; trx; trx = trx.parent) {
+    if (trx.finished) throw notATransaction("Sequelize", "sequelize.transaction()");
+  }
+  return { client: realClient(value.connection) };
 }
 
 /** Whether a value has all these methods. */

@@ -310,6 +310,6 @@ function requireConnection(value: unknown): DriverConnection {
   if (connection !== undefined) return connection;
   throw new TypeError(
     "Cannot join this value: expected a mysql2 connection on which a transaction has begun, or the transaction of a " +
-      `supported ORM (Drizzle, Kysely, Knex or TypeORM) on mysql2. ${OTHER_ORMS}`,
+      `supported ORM (Drizzle, Kysely, Knex, Sequelize or TypeORM) on mysql2. ${OTHER_ORMS}`,
   );
 }

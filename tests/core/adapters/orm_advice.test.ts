@@ -25,7 +25,10 @@ it("an unknown transaction is refused with the ORMs that the database supports",
   const sqlite = sqliteStorage(() => new DatabaseSync(":memory:"));
   await using cleanup = new AsyncDisposableStack();
   for (const storage of [postgres, mysql, sqlite]) cleanup.defer(() => storage.close());
-  assert.throws(() => postgres.join({}), /\(Drizzle, Kysely, Prisma, Knex or TypeORM\).* pass trx\.knexClient/);
-  assert.throws(() => mysql.join({}), /\(Drizzle, Kysely, Knex or TypeORM\).* pass trx\.knexClient/);
+  assert.throws(
+    () => postgres.join({}),
+    /\(Drizzle, Kysely, Prisma, Knex, Sequelize or TypeORM\).* pass trx\.knexClient/,
+  );
+  assert.throws(() => mysql.join({}), /\(Drizzle, Kysely, Knex, Sequelize or TypeORM\).* pass trx\.knexClient/);
   assert.throws(() => sqlite.join({}), /only Drizzle works on SQLite/);
 });

@@ -26,7 +26,7 @@ import { startProcess } from "../../support/processes.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { assertBreaksDeadlock } from "../firing/nested_transactions.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
-import { type Fixture, isOnMysql, ON_PG, type OrmName, ormsFolder, RECIPES } from "./fixture.ts";
+import { type Fixture, isOnMysql, ON_PG, type OrmName, ormsFolder } from "./fixture.ts";
 import { resetOutbox } from "../../../src/testing/mod.ts";
 
 const Placed = event<{ id: number; note?: string }>("placed");
@@ -58,6 +58,7 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
   describe(options.prepare === false ? `${name}, with prepare: false` : name, () => {
     const isSqlite = name === "Drizzle on libSQL";
     const isPglite = name === "Drizzle on PGlite";
+    const isSequelize = name.startsWith("Sequelize");
     const resources = new AsyncDisposableStack();
     let url: string, owed: string, orm: Fixture, outbox: Outbox, other: Outbox, withoutAdapter: Outbox;
     let query: OrmDatabase["query"], clear: OrmDatabase["clear"];
@@ -132,7 +133,7 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
       });
     }
 
-    for (const hasAdapter of RECIPES.some((one) => one === name) ? [true] : [false, true]) {
+    for (const hasAdapter of name === "MikroORM" ? [true] : [false, true]) {
       describe(hasAdapter ? "joined with the adapter" : "joined without setup", () => {
         const joined = (work: (trx: unknown, join: Join<unknown>) => Promise<unknown>) =>
           (hasAdapter ? outbox : withoutAdapter).joining((join) =>
@@ -288,6 +289,38 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
             );
             assert.deepEqual(verbs.slice(0, 4), ["insert", "select", "with", "commit"]);
             await assertStored([1, 2]);
+          });
+        }
+
+        if (isSequelize) {
+          const placeIn = (trx: unknown, id: number) =>
+            place(trx, () => joinTransaction(hasAdapter ? outbox : withoutAdapter, trx), id);
+
+          it("commits and rolls back with an unmanaged transaction and its savepoints", async () => {
+            const undone = await orm.begin!();
+            await placeIn(undone, 1);
+            await undone.rollback();
+            const kept = await orm.begin!();
+            for (const [id, end] of [[2, "rollback"], [3, "commit"]] as const) {
+              const savepoint = await orm.begin!(kept);
+              await placeIn(savepoint, id);
+              await savepoint[end]();
+            }
+            await kept.commit();
+            await waitFor(() => notified.length > 0, { what: "the on-commit receiver" });
+            await assertStored([3]);
+          });
+
+          it("refuses an ended transaction and its savepoint, whose connection may serve another", async () => {
+            const ended = await orm.begin!();
+            const savepoint = await orm.begin!(ended);
+            await ended.rollback();
+            for (const trx of [ended, savepoint]) {
+              assert.throws(
+                () => joinTransaction(hasAdapter ? outbox : withoutAdapter, trx),
+                /not an open transaction/,
+              );
+            }
           });
         }
 
@@ -543,7 +576,7 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
       });
     }
 
-    if (name === "Sequelize") {
+    if (isSequelize) {
       it("runs after-commit hooks only after the real commit", async () => {
         const seen: unknown[] = [];
         const work = async (trx: unknown) => {

@@ -26,7 +26,13 @@ export const BUILT_IN = [
 export const RECIPES = ["MikroORM", "Sequelize"] as const;
 /** The ORMs whose storage is on `pg`. Only their fixtures pass options to it. */
 export const ON_PG = ["Drizzle on pg", "Kysely", "Prisma 8", "Prisma 7", "Knex", "TypeORM", ...RECIPES] as const;
-export const ON_MYSQL = ["Drizzle on mysql2", "Kysely on mysql2", "Knex on mysql2", "TypeORM on mysql2"] as const;
+export const ON_MYSQL = [
+  "Drizzle on mysql2",
+  "Kysely on mysql2",
+  "Knex on mysql2",
+  "TypeORM on mysql2",
+  "Sequelize on mysql2",
+] as const;
 export type MysqlOrmName = (typeof ON_MYSQL)[number];
 export type OrmName = (typeof BUILT_IN | typeof RECIPES)[number] | MysqlOrmName;
 
@@ -42,6 +48,8 @@ export interface Fixture<Trx = unknown, Client = unknown> {
   readonly adapter: OrmAdapter<Trx, NoInfer<Client>>;
   transaction(work: (trx: Trx) => Promise<void>): Promise<unknown>;
   nested(trx: Trx, work: (trx: Trx) => Promise<void>): Promise<unknown>;
+  /** Begins a transaction that the caller ends, or a savepoint in `outer`. */
+  begin?(outer?: Trx): Promise<{ commit(): Promise<void>; rollback(): Promise<void> }>;
   insert(trx: Trx, id: number, details?: object): unknown;
   raw(trx: Trx, text: string, values: string[]): unknown;
   /** Streams the ids of the orders. */

@@ -60,7 +60,7 @@ export function ormGuide(): void {
       after(() => server[Symbol.asyncDispose]());
 
       // The contract suite covers Bun.
-      for (const orm of [...WITH_ADAPTER, "mikro", "sequelize"]) {
+      for (const orm of [...WITH_ADAPTER, "mikro"]) {
         it(`delivers exactly what ${orm} commits under load, under Deno`, SLOW, async () => {
           await using database = await certifiedDatabase(server);
           const { sql, url, config } = database;

@@ -14,7 +14,6 @@ interface Rest {
 /** The application's settings, as `pg` takes them. */
 const CONFIG = "const config = JSON.parse(process.env.DATABASE_CONFIG!);";
 const IMPORT_POOL = 'import { Pool } from "pg";';
-const INSERT_WITH_PG = 'trx.query("insert into invoices values ($1)", [id])';
 
 function kysely(dialect: string, pool: string): Rest {
   return {
@@ -25,6 +24,19 @@ function kysely(dialect: string, pool: string): Rest {
     transaction: "db.transaction().execute(",
     insertOrder: 'trx.insertInto("orders").values({ id }).execute()',
     insertInvoice: 'trx.insertInto("invoices").values({ id }).execute()',
+  };
+}
+
+function sequelize(connect: string): Rest {
+  return {
+    prelude: `import { Sequelize, type Transaction } from "sequelize";
+      import { sequelizeAdapter } from "./sequelize_adapter.ts";
+      ${connect}
+      const Order = db.define("order", {}, { timestamps: false });
+      const Invoice = db.define("invoice", {}, { timestamps: false });`,
+    transaction: "db.transaction(",
+    insertOrder: "Order.create({ id }, { transaction: trx })",
+    insertInvoice: "Invoice.create({ id }, { transaction: trx })",
   };
 }
 
@@ -87,23 +99,16 @@ const REST: Readonly<Record<string, Rest>> = {
       type Trx = import("pg").PoolClient;`,
     transaction: "orm.em.fork().transactional(",
     insertOrder: "trx.create(Order, { id })",
-    insertInvoice: INSERT_WITH_PG,
+    insertInvoice: 'trx.query("insert into invoices values ($1)", [id])',
     printsFire: true,
   },
-  "sequelize.ts": {
-    prelude: `import { Sequelize } from "sequelize";
-      ${IMPORT_POOL}
-      ${CONFIG}
-      const { user: username, ssl, ...address } = config;
-      const db = new Sequelize({ ...address, username, dialect: "postgres", dialectOptions: { ssl }, logging: false });
-      const Order = db.define("order", {}, { timestamps: false });
-      const storage = postgresStorage((options) => new Pool({ ...config, ...options }));
-      type Trx = import("pg").PoolClient;`,
-    transaction: "db.transaction(",
-    insertOrder: "Order.create({ id }, { transaction: trx })",
-    insertInvoice: INSERT_WITH_PG,
-    printsFire: true,
-  },
+  "sequelize.ts": sequelize(`${IMPORT_POOL}
+    ${CONFIG}
+    const { user: username, ssl, ...address } = config;
+    const db = new Sequelize({ ...address, username, dialect: "postgres", dialectOptions: { ssl }, logging: false });`),
+  "sequelize_mysql.ts": sequelize(`import { mysqlStorage } from "@owed/outbox/mysql";
+    import { sequelizeMysqlPools } from "./sequelize_mysql_pools.ts";
+    const db = new Sequelize(process.env.DATABASE_URL!, { logging: false });`),
 };
 
 const DRIZZLE_SCHEMA = `import { integer, pgTable } from "drizzle-orm/pg-core";
@@ -112,7 +117,15 @@ export const invoices = pgTable("invoices", { id: integer().primaryKey() });
 `;
 
 /** The guide's programs that write through an ORM on `pg`. */
-export const WITH_ADAPTER: readonly string[] = ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm"];
+export const WITH_ADAPTER: readonly string[] = [
+  "drizzle",
+  "kysely",
+  "prisma",
+  "prisma7",
+  "knex",
+  "typeorm",
+  "sequelize",
+];
 
 /** The runnable files of the guide, by name. */
 export function guidePrograms(guide: string): Map<string, string> {

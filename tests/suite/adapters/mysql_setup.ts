@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Pool } from "pg";
 import { createOutbox, event, fire, joinTransaction } from "../../../mod.ts";
-import { lendThrough, prismaAdapter } from "../../../src/adapters/mod.ts";
+import { lendThrough, prismaAdapter, withOrm } from "../../../src/adapters/mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
 import { startProcess } from "../../support/processes.ts";
@@ -44,14 +44,42 @@ export function mysqlSetup(): void {
       await assert.rejects(outbox.joining((join) => fire(join(trx), Placed({ id: 1 }))), refusal);
     });
 
-    it("runs the guide's example under Deno", { timeout: 240_000 }, async () => {
-      await using database = await freshMysqlDatabase();
-      for (const table of ["orders", "invoices"]) await database.query(`create table ${table} (id int primary key)`);
-      await mysqlStorage(database.pool).migrate();
-      const env = { DATABASE_URL: database.url };
-      await using child = startProcess("run_guide.ts", { runtime: "deno", cwd: ormsFolder, args: ["mysql"], env });
-      assert.equal((await child.exited).code, 0, [...child.stdout, ...child.stderr].join("\n"));
-      assert.deepEqual(await database.query("select id from orders join invoices using (id)"), [{ id: 1 }]);
-    });
+    for (const timezone of ["+00:00", "-03:30", "Asia/Kolkata"]) {
+      it(`gives Sequelize in time zone ${timezone} the same results in the outbox's transactions as in its own`, async () => {
+        await using database = await freshMysqlDatabase();
+        const { sequelizeOn } = await import(`${ormsFolder}mysql_fixtures.ts`);
+        const { db, storage, adapter } = await sequelizeOn(database.url, { timezone });
+        await using _ = { [Symbol.asyncDispose]: () => db.close() };
+        await using outbox = createOutbox({ storage: withOrm(storage, adapter), receivers: [] });
+        await outbox.storage.migrate();
+        const { DATE, DATEONLY, BIGINT, GEOMETRY } = db.Sequelize;
+        const columns = { at: DATE, stamp: "timestamp", day: DATEONLY, total: BIGINT, place: GEOMETRY };
+        const Sale = await db.define("sale", columns, { timestamps: false }).sync();
+        const [at, place] = [new Date("2026-01-02T03:04:05Z"), { type: "Point", coordinates: [1, 2] }];
+        const sale = { id: 1, at, stamp: at, day: "2026-01-02", total: "9007199254740993", place };
+        await Sale.create(sale);
+
+        const results = async (transaction: unknown) => {
+          const [, isInserted] = await Sale.upsert(sale, { transaction });
+          const [session] = await db.query("select @@time_zone as zone", { transaction, type: "SELECT" });
+          return { isInserted, session, found: await Sale.findByPk(1, { transaction, raw: true }) };
+        };
+        const own = await db.transaction(results);
+        assert.deepEqual([own.isInserted, own.found.at, own.found.total], [false, at, sale.total]);
+        assert.deepEqual(await outbox.transaction(({ client }) => results(client)), own);
+      });
+    }
+
+    for (const program of ["mysql", "sequelize_mysql"]) {
+      it(`runs the guide's ${program}.ts under Deno`, { timeout: 240_000 }, async () => {
+        await using database = await freshMysqlDatabase();
+        for (const table of ["orders", "invoices"]) await database.query(`create table ${table} (id int primary key)`);
+        await mysqlStorage(database.pool).migrate();
+        const env = { DATABASE_URL: database.url };
+        await using child = startProcess("run_guide.ts", { runtime: "deno", cwd: ormsFolder, args: [program], env });
+        assert.equal((await child.exited).code, 0, [...child.stdout, ...child.stderr].join("\n"));
+        assert.deepEqual(await database.query("select id from orders join invoices using (id)"), [{ id: 1 }]);
+      });
+    }
   });
 }

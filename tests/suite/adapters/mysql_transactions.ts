@@ -23,10 +23,10 @@ const ER_LOCK_DEADLOCK = 1213;
 /** `record` fires an event or acknowledges a delivery in the transaction. */
 type Work = (trx: unknown, record: () => Promise<unknown>) => Promise<void>;
 
-/** Drizzle wraps the driver's error; TypeORM copies its fields. */
+/** Drizzle wraps the driver's error as `cause`, and Sequelize as `parent`; TypeORM copies its fields. */
 function errnoOf(error: unknown): unknown {
-  const { errno, cause } = Object(error);
-  return errno ?? cause?.errno;
+  const { errno, cause, parent } = Object(error);
+  return errno ?? (cause ?? parent)?.errno;
 }
 
 /** MySQL ends or keeps a transaction where Postgres would abort it. No record may then commit without its change. */
@@ -105,6 +105,29 @@ export function mysqlTransactions(name: MysqlOrmName): void {
       assert.deepEqual({ orders, records: events.length + successes.length }, expected);
     };
     const NOTHING = { orders: [], records: 0 };
+
+    if (name === "Sequelize on mysql2") {
+      it("fires nothing into the next transaction on the connection that a caught deadlock released", async () => {
+        const withoutAdapter = resources.use(createOutbox({ storage: orm.storage, events: [Placed], receivers: [] }));
+        await using others = new AsyncDisposableStack();
+        let refusals: PromiseSettledResult<unknown>[] = [];
+        const lost = orm.transaction(async (trx) => {
+          await orm.insert(trx, 1);
+          await caught((await prepareDeadlock(trx))());
+          let next;
+          do next = others.adopt(await orm.begin!(), (other) => other.commit()); while (
+            Reflect.get(next, "connection") !== Reflect.get(Object(trx), "connection")
+          );
+          refusals = await Promise.allSettled(
+            [outbox, withoutAdapter].map(async (target) => await fire(joinTransaction(target, trx), placed())),
+          );
+        });
+        await assert.rejects(lost, /finished with state: rollback/);
+        await others.disposeAsync();
+        for (const refusal of refusals) assert.match(String(Object(refusal).reason), /not an open transaction/);
+        await assertStored(NOTHING);
+      });
+    }
 
     for (const [way, run] of Object.entries({ ...lent, ...joined })) {
       describe(way, () => {
@@ -193,6 +216,8 @@ export function mysqlTransactions(name: MysqlOrmName): void {
           await assertStored(NOTHING);
         });
 
+        // Sequelize has no streams.
+        if (name === "Sequelize on mysql2") return;
         it("streams the transaction's own rows", async () => {
           let rows: unknown[] = [];
           await afterOrder(async (trx, record) => {

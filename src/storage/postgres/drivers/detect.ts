@@ -98,6 +98,6 @@ export function joined<Tx>(client: unknown): Joined<Tx> {
   }
   throw new TypeError(
     "Cannot join this value: expected the transaction of a supported driver (postgres.js, pg, Bun.sql or PGlite) " +
-      `or ORM (Drizzle, Kysely, Prisma, Knex or TypeORM). ${OTHER_ORMS}`,
+      `or ORM (Drizzle, Kysely, Prisma, Knex, Sequelize or TypeORM). ${OTHER_ORMS}`,
   );
 }

@@ -236,6 +236,7 @@ export const fixtures = {
       adapter: sequelizeAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (transaction, work) => db.transaction({ transaction }, work),
+      begin: (transaction) => db.transaction({ transaction }),
       insert: (transaction, id) => Order.create({ id }, { transaction }),
       raw: (transaction, text, bind) => db.query(text, { transaction, bind }),
       afterCommit: (transaction, hook) => transaction.afterCommit(hook),

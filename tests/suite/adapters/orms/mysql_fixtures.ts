@@ -2,6 +2,7 @@
 import { createPool } from "mysql2";
 import { mysqlStorage } from "@owed/outbox/mysql";
 import { drizzleAdapter, knexAdapter, kyselyAdapter, typeormAdapter } from "@owed/outbox/orm";
+import type { MysqlDriver } from "typeorm/driver/mysql/MysqlDriver.js";
 import type { Fixture, MysqlOrmName } from "../fixture.ts";
 
 const typed = <Trx, Client>(fixture: Fixture<Trx, Client>) => fixture;
@@ -74,7 +75,7 @@ export const fixtures = {
     const db = await new DataSource({ type: "mysql", url, entities: [Order] }).initialize();
     return typed({
       root: db.manager,
-      storage: mysqlStorage((options) => createPool({ uri: url, ...options })),
+      storage: mysqlStorage((db.driver as MysqlDriver).pool),
       adapter: typeormAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (trx, work) => trx.transaction(work),
@@ -84,6 +85,23 @@ export const fixtures = {
       close: () => db.destroy(),
     });
   },
+
+  async "Sequelize on mysql2"(url) {
+    const { db, storage, adapter } = await sequelizeOn(url);
+    const Order = db.define("order", {}, { timestamps: false });
+    return typed({
+      root: db,
+      storage,
+      adapter,
+      transaction: (work) => db.transaction(work),
+      nested: (transaction, work) => db.transaction({ transaction }, work),
+      begin: (transaction) => db.transaction({ transaction }),
+      insert: (transaction, id) => Order.create({ id }, { transaction }),
+      raw: (transaction, text) => db.query(text, { transaction }),
+      afterCommit: (transaction, hook) => transaction.afterCommit(hook),
+      close: () => db.close(),
+    });
+  },
 } satisfies Record<MysqlOrmName, (url: string) => Promise<unknown>>;
 
 /** Kysely on a pool that no adapter has seen. */
@@ -91,4 +109,13 @@ export async function plainKysely(url: string) {
   const { Kysely, MysqlDialect } = await import("kysely");
   const pool = createPool(url);
   return { pool, db: new Kysely({ dialect: new MysqlDialect({ pool }) }) };
+}
+
+/** Sequelize with the guide's adapter and pools. */
+export async function sequelizeOn(url: string, options: { timezone?: string } = {}) {
+  const { Sequelize } = await import("sequelize");
+  const { sequelizeAdapter } = await import("./generated/sequelize_adapter.ts");
+  const { sequelizeMysqlPools } = await import("./generated/sequelize_mysql_pools.ts");
+  const db = new Sequelize(url, { logging: false, ...options });
+  return { db, storage: mysqlStorage(sequelizeMysqlPools(db)), adapter: sequelizeAdapter(db) };
 }
