@@ -11,6 +11,20 @@ import { buildPackage, freshClone, run, workspace } from "../install/project.ts"
 /** File contents by relative path. */
 export type Files = Readonly<Record<string, string>>;
 
+/** The options of `nest new --type cjs` that decide what compiles. */
+export const NEST_COMPILER_OPTIONS = {
+  module: "nodenext",
+  target: "es2023",
+  types: ["node"],
+  strict: true,
+  strictPropertyInitialization: false,
+  isolatedModules: true,
+  declaration: true,
+  skipLibCheck: true,
+  experimentalDecorators: true,
+  emitDecoratorMetadata: true,
+};
+
 let packing: Promise<string> | undefined;
 
 /** The path of the built package, which is packed once per process. */

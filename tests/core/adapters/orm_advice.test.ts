@@ -19,6 +19,12 @@ it("an undefined client is traced to a Drizzle without db.$client", () => {
   assert.throws(() => sqliteStorage(undefined as never), /pass a function that opens a new connection/);
 });
 
+it("an undefined pool is traced to a DataSource that is not initialized, where TypeORM works", () => {
+  for (const make of [() => postgresStorage(undefined), () => mysqlStorage(undefined as never)]) {
+    assert.throws(make, /TypeORM's pool, .* once DataSource\.initialize\(\) has resolved/);
+  }
+});
+
 it("an unknown transaction is refused with the ORMs that the database supports", async () => {
   const postgres = postgresStorage("postgres://127.0.0.1:1/shop");
   const mysql = mysqlStorage(() => assert.fail("Joining opens no pool"));

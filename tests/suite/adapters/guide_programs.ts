@@ -77,18 +77,6 @@ const REST: Readonly<Record<string, Rest>> = {
     insertOrder: 'trx("orders").insert({ id })',
     insertInvoice: 'trx("invoices").insert({ id })',
   },
-  "typeorm.ts": {
-    prelude: `import { DataSource, type EntityManager } from "typeorm";
-      import { typeormAdapter } from "@owed/outbox/orm";
-      import type { PostgresDriver } from "typeorm/driver/postgres/PostgresDriver.js";
-      import type { PgPoolConnection } from "@owed/outbox/postgres";
-      import { Invoice, Order } from "../entities.ts";
-      ${CONFIG}
-      const options = { ...config, type: "postgres", username: config.user, entities: [Order, Invoice] };`,
-    transaction: "db.transaction(",
-    insertOrder: "trx.insert(Order, { id })",
-    insertInvoice: "trx.insert(Invoice, { id })",
-  },
   "mikro.ts": {
     prelude: `import { EntitySchema, MikroORM } from "@mikro-orm/postgresql";
       ${CONFIG}
@@ -127,6 +115,27 @@ export const WITH_ADAPTER: readonly string[] = [
   "sequelize",
 ];
 
+/** The guide's program for TypeORM, changed as the guide says for MySQL. */
+export function typeormOnMysql(program: string, storageLine: string): string {
+  return program
+    .replace(
+      /import .*postgresStorage.*/,
+      'import { mysqlStorage } from "@owed/outbox/mysql";\nimport type { PoolConnection } from "mysql2/promise";',
+    )
+    .replace(/import .*PostgresDriver.*/, 'import type { MysqlDriver } from "typeorm/driver/mysql/MysqlDriver.js";')
+    .replace(/const storage = .*\n/, storageLine);
+}
+
+/** Replaces the import of the reader's `DataSource` with one that has these options. */
+function withDataSource(program: string, options: string): string {
+  return program.replace(
+    /import .*data_source.*/,
+    `import { DataSource } from "typeorm";
+    import { Invoice, Order } from "../entities.ts";
+    const db = new DataSource({ ${options}, entities: [Order, Invoice] });`,
+  );
+}
+
 /** The runnable files of the guide, by name. */
 export function guidePrograms(guide: string): Map<string, string> {
   const blocks = [...guide.matchAll(/^```ts file=(\S+)\n([^]*?)^```$/gm)];
@@ -149,6 +158,10 @@ export function guidePrograms(guide: string): Map<string, string> {
     "The guide should show the tested transaction",
   );
   files.delete("place_order.ts");
+  const typeorm = files.get("typeorm.ts")!;
+  const onMysql = typeormOnMysql(typeorm, files.get("typeorm_mysql.ts")!);
+  files.set("typeorm.ts", CONFIG + withDataSource(typeorm, '...config, type: "postgres", username: config.user'));
+  files.set("typeorm_mysql.ts", withDataSource(onMysql, 'type: "mysql", url: process.env.DATABASE_URL!'));
   // tests/frameworks/lucid.test.ts runs this one.
   files.delete("lucid.ts");
   return files.set("schema.ts", DRIZZLE_SCHEMA);

@@ -70,7 +70,7 @@ export function mysqlSetup(): void {
       });
     }
 
-    for (const program of ["mysql", "sequelize_mysql"]) {
+    for (const program of ["mysql", "sequelize_mysql", "typeorm_mysql"]) {
       it(`runs the guide's ${program}.ts under Deno`, { timeout: 240_000 }, async () => {
         await using database = await freshMysqlDatabase();
         for (const table of ["orders", "invoices"]) await database.query(`create table ${table} (id int primary key)`);

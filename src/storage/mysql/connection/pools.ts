@@ -1,5 +1,5 @@
 import { withDeadline } from "../../connection/deadline.ts";
-import { MISSING_DRIZZLE_CLIENT } from "../../connection/orm_advice.ts";
+import { MISSING_ORM_POOL } from "../../connection/orm_advice.ts";
 import type { PoolTrimmer } from "../../connection/pool_trimmer.ts";
 import { trimmerOf } from "../drivers/idle_connections.ts";
 import {
@@ -108,7 +108,7 @@ function requirePool(value: unknown): DriverPool {
   if (pool === undefined) {
     throw new TypeError(
       "Cannot make a MySQL storage: pass a pool from mysql2's createPool, or a function that makes one" +
-        (value === undefined ? `; got undefined. ${MISSING_DRIZZLE_CLIENT}` : ""),
+        (value === undefined ? `; got undefined. ${MISSING_ORM_POOL}` : ""),
     );
   }
   // Starts to watch for a new connection.

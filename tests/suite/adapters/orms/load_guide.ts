@@ -3,7 +3,8 @@ import { runRelay } from "@owed/outbox";
 import { waitFor } from "../../../support/wait_for.ts";
 
 const [orm, count] = process.argv.slice(2);
-const { outbox, placeOrder } = await import(new URL(`./generated/${orm}.ts`, import.meta.url).href);
+const program = await import(new URL(`./generated/${orm}.ts`, import.meta.url).href);
+const [outbox, placeOrder] = [await program.outbox, program.placeOrder];
 const stop = new AbortController();
 const ready = Promise.withResolvers<void>();
 const relay = runRelay(outbox, { signal: stop.signal, onReady: () => ready.resolve() });

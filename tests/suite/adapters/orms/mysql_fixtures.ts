@@ -1,5 +1,6 @@
 /** The ORMs on mysql2. Each is imported on demand, so that a child process loads only one. */
 import { createPool } from "mysql2";
+import type { PoolConnection } from "mysql2/promise";
 import { mysqlStorage } from "@owed/outbox/mysql";
 import { drizzleAdapter, knexAdapter, kyselyAdapter, typeormAdapter } from "@owed/outbox/orm";
 import type { MysqlDriver } from "typeorm/driver/mysql/MysqlDriver.js";
@@ -75,7 +76,7 @@ export const fixtures = {
     const db = await new DataSource({ type: "mysql", url, entities: [Order] }).initialize();
     return typed({
       root: db.manager,
-      storage: mysqlStorage((db.driver as MysqlDriver).pool),
+      storage: mysqlStorage<PoolConnection>((db.driver as MysqlDriver).pool),
       adapter: typeormAdapter(db),
       transaction: (work) => db.transaction(work),
       nested: (trx, work) => trx.transaction(work),
