@@ -265,7 +265,9 @@ interface SequelizeTransaction {
 
 /** Unwraps a Sequelize transaction; undefined for other libraries' values. */
 function joinSequelize(value: unknown): OrmAccess | undefined {
-  if (hasMethods(value, "getQueryInterface")) throw notATransaction("Sequelize", "sequelize.transaction()");
+  if (hasMethods<{ getQueryInterface(): unknown }>(value, "getQueryInterface")) {
+    throw notATransaction("Sequelize", "sequelize.transaction()");
+  }
   if (!hasMethods<SequelizeTransaction>(value, "afterCommit", "prepareEnvironment")) return undefined;
   // An ended transaction still refers to its connection, which may serve another request by now. On MySQL, Sequelize
   // ends a transaction at a deadlock, even if its callback catches the error and goes on.
