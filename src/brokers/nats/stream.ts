@@ -1,11 +1,11 @@
 import { describeDuration } from "../../util/duration.ts";
 import { requireInteger, requireName } from "../../util/validation.ts";
 import { logger } from "../../util/log.ts";
+import { checkMembers } from "../../util/lost_guards.ts";
 import { warnOnce } from "../../util/once.ts";
 import { causesOf, type ClientError } from "../shared/causes.ts";
 import { describeClientError } from "../shared/errors.ts";
 import type { LossRisk } from "../shared/loss_guard.ts";
-import { checkPrivateMembers } from "./private_members.ts";
 
 const log = logger(["publishing"]);
 
@@ -76,6 +76,19 @@ export function requireClient(client: unknown, action: string): void {
 export function requireOpenedClient(client: { readonly jetstreamManager?: unknown } | undefined): void {
   if (typeof client?.jetstreamManager === "function") return checkPrivateMembers(client);
   throw new TypeError("the function did not return a JetStream client; return jetstream(connection)");
+}
+
+/** Checks the members of a JetStream client that `ping` needs. Wrappers with only public methods are skipped. */
+function checkPrivateMembers(client: object): void {
+  if (!("parseJsResponse" in client)) return;
+  const { nc } = client as { readonly nc?: { readonly protocol?: object } };
+  checkMembers("@nats-io/jetstream", "a silent connection can go unnoticed for six minutes", {
+    "JetStreamClient.nc": nc !== undefined,
+  });
+  if (nc === undefined || !("_check" in nc)) return;
+  checkMembers("@nats-io/nats-core", "rejected credentials are reported as a lost connection", {
+    "NatsConnection.protocol.lastError": "lastError" in (nc.protocol ?? {}),
+  });
 }
 
 /** Applies defaults, and rejects names that are invalid in NATS or contain wildcards. */
