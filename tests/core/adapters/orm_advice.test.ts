@@ -20,13 +20,22 @@ it("an undefined client is traced to a Drizzle without db.$client", () => {
   assert.throws(() => sqliteStorage(undefined as never), /pass a function that opens a new connection/);
 });
 
+it("an undefined pool is traced to a DataSource that is not initialized, where TypeORM works", () => {
+  for (const make of [() => postgresStorage(undefined), () => mysqlStorage(undefined as never)]) {
+    assert.throws(make, /TypeORM's pool, .* once DataSource\.initialize\(\) has resolved/);
+  }
+});
+
 it("an unknown transaction is refused with the ORMs that the database supports", async () => {
   const postgres = backendOf(postgresStorage("postgres://127.0.0.1:1/shop"));
   const mysql = backendOf(mysqlStorage(() => assert.fail("Joining opens no pool")));
   const sqlite = backendOf(sqliteStorage(() => new DatabaseSync(":memory:")));
   await using cleanup = new AsyncDisposableStack();
   for (const storage of [postgres, mysql, sqlite]) cleanup.defer(() => storage.close());
-  assert.throws(() => postgres.join({}), /\(Drizzle, Kysely, Prisma, Knex or TypeORM\).* pass trx\.knexClient/);
-  assert.throws(() => mysql.join({}), /\(Drizzle, Kysely, Knex or TypeORM\).* pass trx\.knexClient/);
+  assert.throws(
+    () => postgres.join({}),
+    /\(Drizzle, Kysely, Prisma, Knex, Sequelize or TypeORM\).* pass trx\.knexClient/,
+  );
+  assert.throws(() => mysql.join({}), /\(Drizzle, Kysely, Knex, Sequelize or TypeORM\).* pass trx\.knexClient/);
   assert.throws(() => sqlite.join({}), /only Drizzle works on SQLite/);
 });
