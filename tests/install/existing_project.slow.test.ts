@@ -84,11 +84,8 @@ for (const name of process.argv.slice(2)) {
 /** Not the latest releases of packages that owed uses too. */
 const LOCKED = {
   "@hono/node-server": "2.0.0",
-  "dotenv": "18.0.0",
   "hono": "4.7.11",
   "postgres": "3.4.5",
-  "standardwebhooks": "1.0.0",
-  "uuid": "14.0.0",
 };
 
 const clone = await freshClone();
