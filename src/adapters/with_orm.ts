@@ -6,6 +6,7 @@ import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { OrmAdapter } from "./adapter.ts";
 import { BorrowedConnection } from "./borrowed_connection.ts";
 import { afterSetup } from "./setup.ts";
+import { recordOrigin } from "../util/copies.ts";
 
 /**
  * Returns a storage whose `tx.client` is the ORM's own transaction: in `outbox.transaction`, receivers and consumers.
@@ -63,12 +64,14 @@ export function withOrm<Trx, Client>(
     acknowledgeAll: async (...args) =>
       await lendAcknowledgement(orm, await connect(() => backend.acknowledgeAll(...args))),
   };
-  return new Proxy(backend as Backend as Backend<Trx>, {
-    get(target, property) {
-      const value: unknown = Reflect.get(Object.hasOwn(overrides, property) ? overrides : target, property);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
+  return recordOrigin(
+    new Proxy(backend as Backend as Backend<Trx>, {
+      get(target, property) {
+        const value: unknown = Reflect.get(Object.hasOwn(overrides, property) ? overrides : target, property);
+        return typeof value === "function" ? value.bind(target) : value;
+      },
+    }),
+  );
 }
 
 async function lend<Trx>(orm: OrmAdapter<Trx, unknown>, inner: StorageTransaction): Promise<OrmTransaction<Trx>> {

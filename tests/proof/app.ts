@@ -1,5 +1,5 @@
 import { env } from "node:process";
-import { createOutbox, event, type Outbox, receiver, type Storage } from "../../mod.ts";
+import { createOutbox, event, type Outbox, receiver } from "../../mod.ts";
 import { takeTime } from "../support/wait_for.ts";
 import type { ClaimWindow } from "./database_state.ts";
 import type { Expectations } from "./checker.ts";
@@ -42,7 +42,7 @@ export function ledgerOf(storage: Backend): Ledger {
 }
 
 /** The receivers to which each event is owed. */
-export function owedOn({ name }: Storage): Owed {
+export function owedOn({ name }: Backend): Owed {
   return ["capped", "flaky", "mail", "rated", "stock", ...name === "MySQL" ? CONTENDING : []];
 }
 

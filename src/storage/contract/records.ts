@@ -211,3 +211,14 @@ export interface Reopened {
   /** Deliveries that were not there before. */
   readonly added: number;
 }
+
+/** What `append` did. */
+export interface Appended {
+  /** Maps the id of each event skipped as a duplicate to the id of the existing event. */
+  readonly duplicates: ReadonlyMap<string, string>;
+  /**
+   * Identifies the server, if there are duplicates and its commits need a synchronous standby. The transaction's commit
+   * then waits for that standby, even if it writes nothing else.
+   */
+  readonly standbyServer?: string | undefined;
+}

@@ -4,8 +4,7 @@
  * The SQL is in `statements/fire.ts`.
  */
 import type { Instant } from "../../util/instant.ts";
-import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/backend.ts";
+import type { Appended, NewDelivery, NewEvent } from "../contract/records.ts";
 import { transactionEnded } from "./connection/joined_transaction.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { takeDedupeKeys } from "./key_locks.ts";

@@ -14,8 +14,7 @@
  */
 import { Buffer } from "node:buffer";
 import { createHash, randomBytes } from "node:crypto";
-import type { NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/backend.ts";
+import type { Appended, NewEvent } from "../contract/records.ts";
 import { nullable, text } from "../sql/columns.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { select } from "./select.ts";

@@ -1,7 +1,6 @@
 import type { Instant } from "../../util/instant.ts";
 import { oneEvent } from "../sql/one_event.ts";
-import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/backend.ts";
+import type { Appended, NewDelivery, NewEvent } from "../contract/records.ts";
 import { awaitStandby } from "./confirm.ts";
 import type { Prepare } from "./drivers/client.ts";
 import { appendOneArguments } from "./statements/append_one.ts";

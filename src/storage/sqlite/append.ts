@@ -6,8 +6,7 @@
  */
 import type { Instant } from "../../util/instant.ts";
 import { JSON_DELIVERIES, oneEvent } from "../sql/one_event.ts";
-import type { NewDelivery, NewEvent } from "../contract/records.ts";
-import type { Appended } from "../contract/backend.ts";
+import type { Appended, NewDelivery, NewEvent } from "../contract/records.ts";
 import type { Row, Statement } from "./drivers/client.ts";
 import { isBusy, messageOf } from "./drivers/errors.ts";
 import { deliveryArguments } from "./statements/append_one.ts";

@@ -32,7 +32,7 @@ const byFactory = (version: PostgresJsVersion): Way => (url, schema) => ({
 
 const byClient = (version: PostgresJsVersion): Way => (url, schema) => {
   const sql = postgresJsVersions[version](url, { max: 4, onnotice: () => {}, prepare: false });
-  return { storage: postgresStorage(sql, { schema, prepare: false }), close: () => sql.end({ timeout: 1 }) };
+  return { storage: backendOf(postgresStorage(sql, { schema, prepare: false })), close: () => sql.end({ timeout: 1 }) };
 };
 
 const ways: Record<string, Way> = {
@@ -46,7 +46,7 @@ const ways: Record<string, Way> = {
   "a client of postgres.js 4 with prepare: false": byClient("postgres.js 4"),
   "a pool of pg": (url, schema) => {
     const pool = new Pool({ connectionString: url, max: 4 });
-    return { storage: postgresStorage(pool, { schema }), close: () => pool.end() };
+    return { storage: backendOf(postgresStorage(pool, { schema })), close: () => pool.end() };
   },
 };
 

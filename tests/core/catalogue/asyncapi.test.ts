@@ -18,6 +18,7 @@ import { outbox as shop } from "../../../examples/shop/outbox.ts";
 import { catalogueOf } from "../../../src/catalogue/catalogue.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import specs from "@asyncapi/specs";
+import { isBackend } from "../../../src/storage/contract/backend.ts";
 
 interface Document {
   readonly channels: Record<string, { address: string; messages: Record<string, { name: string }> }>;
@@ -141,7 +142,7 @@ describe("rendering the catalogue", () => {
 
   it("does not query the storage", () => {
     const storage = new Proxy({} as Storage, {
-      get: (_, verb) => verb === "claim" ? nothing : assert.fail(`It asked for ${String(verb)}`),
+      get: (_, verb) => verb === isBackend || assert.fail(`It asked for ${String(verb)}`),
     });
     // Building an outbox may look at it; the catalogue may not.
     const { receivers } = { receivers: [receiver(event("a"), "b", nothing)] };

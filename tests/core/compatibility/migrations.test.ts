@@ -61,7 +61,7 @@ describe("pinned migrations", () => {
   for (const backend of ["postgres", "mysql", "libsql"] as const) {
     it(`keep their text on ${backend}`, () => {
       const pinned = PINNED[backend];
-      const current = backendOf(backendOf(backendOf(storages[backend]))).migrations.map(({ version, name, sql }) =>
+      const current = backendOf<unknown>(storages[backend]).migrations.map(({ version, name, sql }) =>
         `${version} ${name} ${createHash("sha256").update(sql).digest("hex")}`
       );
       for (const line of current.slice(pinned.length)) console.log(`Add to PINNED.${backend}: "${line}",`);

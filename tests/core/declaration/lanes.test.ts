@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createOutbox, event, type Lanes, receiver, type Storage } from "../../../mod.ts";
+import { createClient } from "@libsql/client";
+import { createOutbox, event, type Lanes, receiver } from "../../../mod.ts";
+import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 
 const Placed = event<null>("orders.placed");
 const build = (lanes: unknown) =>
   createOutbox({
-    storage: { name: "none", claim: () => Promise.resolve([]) } as unknown as Storage,
+    storage: libsqlStorage(() => createClient({ url: ":memory:" })),
     receivers: [receiver(Placed, "mail", () => {}, { lane: "mail" })],
     lanes: lanes as Lanes,
   });

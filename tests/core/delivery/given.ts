@@ -1,5 +1,5 @@
 import { ConsumerList } from "../../../src/declaration/consumer_list.ts";
-import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { DatabaseCheck } from "../../../src/storage/connection/database_check.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { type Core, needsOf } from "../../../src/core.ts";
@@ -22,7 +22,7 @@ import { RequestWatch } from "../../../src/storage/connection/own_requests.ts";
 export function coreOf(storage: Partial<Backend>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
   const reserve = receiver(event("orders.placed"), "stock.reserve", () => {}, options);
   const source = {
-    storage: backendOf({ name: "fake", ...storage } as Backend),
+    storage: { name: "fake", ...storage } as Backend,
     registry: buildRegistry([reserve], []),
     settings: resolveSettings(settings),
     clock: systemClock,

@@ -84,19 +84,6 @@ describe("a relay with one slot", () => {
 });
 
 describe("a target that has all but the reserve of its receiver's concurrency", () => {
-  itInVirtualTime("is not claimed again and again from a storage that cannot claim by target", async () => {
-    const handler = blocking();
-    await using app = await given([receiver(Placed, "book", handler.handle, { targets, concurrency: 2 })]);
-    using _ = handler;
-    backendOf(app.storage).targets!.isIndexed = () => Promise.resolve(false);
-    await app.fire(Placed("a1"), Placed("a2"));
-    app.startRelay();
-    await waitFor(() => app.counts.releases > 0, { what: "the surplus" });
-    await waitFor(() => handler.started.length > 0, { what: "the first delivery" });
-    await takeTime(100);
-    assert.deepEqual([handler.started, app.counts.releases], [["a1"], 1]);
-  });
-
   itInVirtualTime("is claimed when its eager delivery ends", async () => {
     const handler = blocking();
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });

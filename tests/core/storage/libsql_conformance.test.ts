@@ -23,7 +23,7 @@ const tables = [
 /** Opens a database. Assertions read through `aside`, so they never wait for the storage's transactions. */
 function open(client: Client, aside: Client, second?: Client): OpenDatabase {
   const storage = backendOf(libsqlStorage(client));
-  const others = second && libsqlStorage(second);
+  const others = second && backendOf(libsqlStorage(second));
   const table = (name: string) => `"owed_${name}"`;
   return {
     storage,

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import * as library from "../../../mod.ts";
 import * as testing from "../../../src/testing/mod.ts";
 import { fired, onOrder, opened, order, OrderPlaced } from "./given.ts";
 
@@ -30,10 +29,5 @@ describe("testOutbox", () => {
     await using outbox = opened([onOrder("mail"), onOrder("stock")], { settings: { poll: { hours: 1 } } });
     await fired(outbox, order());
     assert.deepEqual(await drainOutbox(outbox), { succeeded: 2 });
-  });
-
-  it("both entry points export the same functions", () => {
-    assert.equal(testing.assertFired, library.assertFired);
-    assert.equal(testing.drainOutbox, library.drainOutbox);
   });
 });

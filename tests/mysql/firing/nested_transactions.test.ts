@@ -6,6 +6,7 @@ import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { assertBreaksDeadlock, nestedTransactionCases } from "../../suite/firing/nested_transactions.ts";
 import { timingOut } from "../../support/manual_time.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 describe("a nested transaction on MySQL", () => {
   nestedTransactionCases(async (cleanup) => {
@@ -16,7 +17,7 @@ describe("a nested transaction on MySQL", () => {
     cleanup.defer(() => storage.close());
     await storage.migrate();
     return {
-      storage,
+      storage: backendOf(storage),
       stock: "stock",
       sold: async () => (await database.query("table stock"))[0]!.sold,
       async lock() {

@@ -177,7 +177,7 @@ describe("the cost of cancelling by key, MySQL", () => {
     const calls: Calls = {
       async byKey(storage) {
         const filter = { receiverKeys: ["remind"], limit: 5 };
-        assert.equal((await backendOf(storage).operations.cancellableOfKey("user-7", filter)).length, 1);
+        assert.equal((await backendOf(storage).operations.cancellable({ ...filter, eventKey: "user-7" })).length, 1);
       },
     };
     await add({ first: MANY, count: MANY, status: "cancelled" });

@@ -196,13 +196,13 @@ describe("stored messages on MySQL", () => {
     // Examples are split by id, which would keep the errors apart anyway.
     await given.query("update owed_dead_messages set id = id * 20 order by id desc");
     const [{ errors: counts } = { errors: [] }] = await backendOf(given.storage).samples!.messageErrors!();
-    assert.deepEqual(counts.map(([error]) => error).sort(), errors.toSorted());
+    assert.deepEqual(counts.map(({ error }) => error).sort(), errors.toSorted());
 
     await given.query(`insert into owed_deliveries
         (event_id, receiver_key, target, target_digest, status, max_attempts, available_at, owed_since, last_error)
       select id, 'mail', '', '', 'failed', 5, 0, 0, error from owed_dead_messages`);
     const [ofDeliveries] = await backendOf(given.storage).samples!.deliveryErrors!(null);
-    assert.deepEqual(ofDeliveries!.errors.map(([error]) => error).sort(), errors.toSorted());
+    assert.deepEqual(ofDeliveries!.errors.map(({ error }) => error).sort(), errors.toSorted());
   });
 
   it("rejects a body beyond max_allowed_packet with advice, and stores nothing", async () => {

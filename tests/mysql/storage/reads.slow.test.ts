@@ -75,11 +75,9 @@ async function readAll({ operations, samples }: Backend): Promise<Map<string, un
   const add = async (name: string, answer: Promise<unknown>) => answers.set(name, await answer);
   const [log, events] = [operations.deliveryLog!, operations.eventLog!];
   const errors = (counts: ErrorCounts[]) => sorted(counts.map((one) => ({ ...one, errors: sorted(one.errors) })));
-  await add("queues", samples!.queues(1000, NOW).then(sorted));
+  await add("queues", samples!.queues(NOW).then(sorted));
   await add("errors", samples!.deliveryErrors!(null).then(errors));
   await add("outcomes", samples!.outcomes!(null, { sinceMs: START_MS + 10, widthMs: 50, count: 7 }).then(sorted));
-  await add("failures", samples!.failures(null, 3).then(sorted));
-  await add("activity", samples!.activity(150).then(sorted));
   await add("targets", log.targets({}, NOW).then(sorted));
   await add("blocked", operations.blocked(RECEIVERS, 100).then(sorted));
   await add("last successes", operations.lastSuccesses(RECEIVERS, NOW).then(({ successes }) => sorted(successes)));

@@ -173,7 +173,8 @@ describe("generated roles, MySQL", () => {
 describe("missing privileges, MySQL", () => {
   it("are named, with a statement that grants them", async () => {
     await using login = await loginAs("relay");
-    const { database, prefix, role, storage: { operations } } = login;
+    const { database, prefix, role } = login;
+    const { operations } = backendOf(login.storage);
     assert.deepEqual(await operations.missingPrivileges(EVERYTHING), []);
     await database.query(`revoke update, delete on ${prefix}deliveries from ${role}`);
     await database.query(`revoke select, insert on ${prefix}ordered_turns from ${role}`);

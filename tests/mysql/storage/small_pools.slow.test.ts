@@ -27,7 +27,7 @@ async function open(options: PoolOptions, receivers: Receiver[] = []) {
 describeSharedPool("mysql2", async (stack, connectionLimit) => {
   const db = stack.use(await freshMysqlDatabase());
   const pool = stack.adopt(createPool({ uri: db.url, connectionLimit }), (pool) => pool.end());
-  return range(TENANTS).map((n) => mysqlStorage(pool, { prefix: `tenant${n}_` }));
+  return range(TENANTS).map((n) => backendOf(mysqlStorage(pool, { prefix: `tenant${n}_` })));
 });
 
 describe("a MySQL pool with no connection to spare", () => {

@@ -51,7 +51,8 @@ const OWN_TIMEOUTS: Record<string, Setup> = {
   "before a factory's options": (url) =>
     backendOf(postgresStorage((options) => postgres(url, { idle_timeout: 900, ...options }))),
   ..."Bun" in globalThis && {
-    "zero in Bun.sql": (url: string) => postgresStorage((options) => newBunSql(url, { idleTimeout: 0, ...options })),
+    "zero in Bun.sql": (url: string) =>
+      backendOf(postgresStorage((options) => newBunSql(url, { idleTimeout: 0, ...options }))),
   },
 };
 

@@ -5,10 +5,11 @@ import postgres, { type Sql, type TransactionSql } from "postgres";
 import postgres4, { type TransactionSql as TransactionSql4 } from "postgres4";
 import { createOutbox } from "../../../mod.ts";
 import { postgresStorage, type PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
-import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
-type ClientOf<S> = S extends Backend<infer Client> ? Client : never;
+type ClientOf<S> = S extends Storage<infer Client> ? Client : never;
 
 /** Compiles only where the types are the same. */
 function same<_Proof extends true>(): void {}
@@ -17,67 +18,67 @@ const url = "postgres://nobody:secret@127.0.0.1:1/none";
 
 it("infers postgres.js's transaction from its client and from a factory", async () => {
   const sql: Sql = postgres(url, { max: 3 });
-  const given = backendOf(postgresStorage(sql));
+  const given = postgresStorage(sql);
   const made = postgresStorage((options) => postgres(url, options));
   same<Same<ClientOf<typeof given>, TransactionSql>>();
   same<Same<ClientOf<typeof made>, TransactionSql>>();
-  assert.equal(given.capabilities.maxTransactions, 2);
+  assert.equal(backendOf(given).capabilities.maxTransactions, 2);
   await made.close();
 });
 
 it("infers the transaction of version 4 of postgres.js in the same way", async () => {
-  const given = backendOf(postgresStorage(postgres4(url, { max: 3 })));
+  const given = postgresStorage(postgres4(url, { max: 3 }));
   const made = postgresStorage((options) => postgres4(url, options));
   same<Same<ClientOf<typeof given>, TransactionSql4>>();
   same<Same<ClientOf<typeof made>, TransactionSql4>>();
-  assert.equal(given.capabilities.maxTransactions, 2);
+  assert.equal(backendOf(given).capabilities.maxTransactions, 2);
   await made.close();
 });
 
 it("infers a URL's transaction from its driver, and assumes version 3 without one", () => {
   const options: PostgresStorageOptions = { schema: "outbox" };
-  const bare = backendOf(postgresStorage(url));
+  const bare = postgresStorage(url);
   const withOptions = postgresStorage(url, options);
   const onVersion3 = postgresStorage(url, { driver: postgres });
-  const onVersion4 = backendOf(postgresStorage(url as string | undefined, { driver: postgres4, schema: "outbox" }));
+  const onVersion4 = postgresStorage(url as string | undefined, { driver: postgres4, schema: "outbox" });
   const outbox = createOutbox({ storage: postgresStorage(url, { driver: postgres4 }), receivers: [] });
   same<Same<ClientOf<typeof bare | typeof withOptions>, TransactionSql>>();
   same<Same<ClientOf<typeof onVersion3>, TransactionSql>>();
   same<Same<ClientOf<typeof onVersion4 | typeof outbox.storage>, TransactionSql4>>();
   // @ts-expect-error: a bare URL does not use version 4
-  const _wrong: Backend<TransactionSql4> = postgresStorage(url);
-  assert.equal(onVersion4.address, bare.address);
+  const _wrong: Storage<TransactionSql4> = postgresStorage(url);
+  assert.equal(backendOf(onVersion4).address, backendOf(bare).address);
 });
 
 it("infers pg's connection from its pool and from a factory", async () => {
   const pool = new Pool({ connectionString: url, max: 5 });
-  const given = backendOf(postgresStorage(pool));
+  const given = postgresStorage(pool);
   const made = postgresStorage((options) => new Pool({ connectionString: url, ...options }));
   same<Same<ClientOf<typeof given>, PoolClient>>();
   same<Same<ClientOf<typeof made>, PoolClient>>();
-  assert.equal(given.capabilities.maxTransactions, 4);
+  assert.equal(backendOf(given).capabilities.maxTransactions, 4);
   await made.close();
   await pool.end();
 });
 
 it("infers the transaction of a client with types of the user's", () => {
   const sql = postgres(url, { types: { bigint: postgres.BigInt } });
-  const storage = backendOf(postgresStorage(sql));
+  const storage = postgresStorage(sql);
   same<Same<ClientOf<typeof storage>, TransactionSql<{ bigint: bigint }>>>();
-  assert.ok(storage.capabilities.maxConcurrency >= 1);
+  assert.ok(backendOf(storage).capabilities.maxConcurrency >= 1);
 });
 
 it("infers when it is passed as a value, and assumes no driver for an untyped client", async () => {
   const pool = new Pool({ connectionString: url });
-  const chained = backendOf(await Promise.resolve(pool).then(postgresStorage));
-  const wrapper: typeof postgresStorage = (source, options) => backendOf(postgresStorage(source, options));
-  const wrapped = backendOf(wrapper(pool));
+  const chained = await Promise.resolve(pool).then(postgresStorage);
+  const wrapper: typeof postgresStorage = (source, options) => postgresStorage(source, options);
+  const wrapped = wrapper(pool);
   const untyped = postgresStorage(pool as ReturnType<typeof JSON.parse>);
   const cast = postgresStorage(pool as never);
   same<Same<ClientOf<typeof chained | typeof wrapped>, PoolClient>>();
   same<Same<ClientOf<typeof untyped>, unknown>>();
   same<Same<ClientOf<typeof cast>, unknown>>();
-  assert.equal(wrapped.address, chained.address);
+  assert.equal(backendOf(wrapped).address, backendOf(chained).address);
   await pool.end();
 });
 

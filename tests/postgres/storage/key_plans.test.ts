@@ -23,7 +23,7 @@ function rowsReadBy(node: PlanNode): number {
 async function assertReadsAtMost(maxRows: number, key: string, { url, schema, sql }: FreshSchema): Promise<void> {
   for (const limit of [1, 100_000]) {
     const sent = await allSentToPostgres(url, schema, async ({ operations }) => {
-      assert.equal((await operations.cancellableOfKey(key, { receiverKeys: ["remind"], limit })).length, 1);
+      assert.equal((await operations.cancellable({ eventKey: key, receiverKeys: ["remind"], limit })).length, 1);
     });
     for (const { text, values } of sent) {
       const [explained] = await sql.unsafe(`explain (analyze, timing off, format json) ${text}`, values);

@@ -40,20 +40,6 @@ for (const { version, url } of postgresUrls()) {
       });
     });
 
-    it("a claim does not wait for a first claim by release 0.4.0", async () => {
-      // That release's lock covers the whole database, so it would hold up other tests.
-      await using given = await GivenSchema.isolated(url, "postgres.js 4");
-      const event = anEvent({ key: "k" });
-      await given.storage.transaction((tx) => given.storage.append(tx, [event], [aDelivery(event, { orderKey: "k" })]));
-      const releasedInsert = `insert into ${given.table("ordered_turns")} (receiver_key, turn)
-        select 'stock.reserve', 0 where pg_try_advisory_xact_lock(hashtextextended('stock.reserve', 7301))`;
-      await given.begin(async (client) => {
-        await given.say(client, releasedInsert);
-        assert.deepEqual(await withinHangLimit(heads(given.storage, "a")), []);
-      });
-      assert.deepEqual(await heads(given.storage, "a"), [event.id]);
-    });
-
     it("a claim that another one has overtaken takes nothing, though its row is free", async () => {
       await using given = await GivenSchema.isolated(url, "postgres.js 4", 6);
       const paused = postgres(given.place.url, {

@@ -238,7 +238,7 @@ for (const { version, url } of postgresUrls()) {
 
     /** What each statement reads that locks or deletes these events, which have two deliveries each. */
     async function readsOfBatch(ids: readonly string[], maxRows: number): Promise<[key: string, rows: number][]> {
-      const candidates = ids.map((id) => ({ id, cursor: id, deliveries: 2 }));
+      const candidates = ids.map((id) => ({ id, name: "", cursor: id, deliveries: 2 }));
       const sent = await dryRunAll(given.place.url, given.place.schema, async (storage) => {
         const { deliveries } = await pruneAmong(storage, candidates, request("ordinary", { maxRows }));
         assert.equal(deliveries, Math.min(2 * ids.length, maxRows));

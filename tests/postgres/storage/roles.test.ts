@@ -41,7 +41,7 @@ async function readEverything(storage: Backend): Promise<void> {
   await operations.eventLog!.headers(ALL_EVENTS, {}, 1);
   await operations.deliveryLog!.list({}, 1);
   await operations.erasure!.findRanks("key");
-  await samples!.messages(1);
+  await samples.messageErrors(1);
   await inbox.seen();
 }
 

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import type { Sql } from "postgres";
 import { literal } from "../../../src/storage/postgres/identifiers.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { freshDatabase, freshSchema, postgresUrls } from "../../support/databases.ts";
+import { freshDatabase, type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, type SentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { isolatedSchema } from "./given.ts";
@@ -88,7 +88,7 @@ for (const { version, url } of postgresUrls()) {
       assert.deepEqual(faults, []);
     });
 
-    it("can be built before the printed script, and are not used while one is invalid", async () => {
+    it("can be built before the printed script, which keeps an invalid one", async () => {
       await using database = await freshDatabase();
       await using place = await freshSchema(database.url);
       const { schema, sql } = place;
@@ -104,10 +104,10 @@ for (const { version, url } of postgresUrls()) {
       const [first, second] = script.match(/create index concurrently.*/g)!;
       await sql.unsafe(second!);
       await session.unsafe(`set client_min_messages = warning; ${script}`);
-      assert.deepEqual([await storage.pendingMigrations(), await storage.targets!.isIndexed()], [[], false]);
+      assert.deepEqual([await storage.pendingMigrations(), await hasTargetIndexes(place)], [[], false]);
       await sql.unsafe(`drop index ${schema}.deliveries_target`);
       await sql.unsafe(first!);
-      assert.equal(await storage.targets!.isIndexed(), true);
+      assert.equal(await hasTargetIndexes(place), true);
     });
 
     it("are built on a large table without blocking writes, also after an interrupted build", async () => {
@@ -125,7 +125,7 @@ for (const { version, url } of postgresUrls()) {
         sql.unsafe(`create unique index concurrently deliveries_target_ordered on ${schema}.deliveries (target)`),
         { code: "23505" },
       );
-      assert.equal(await storage.targets!.isIndexed(), false);
+      assert.equal(await hasTargetIndexes(place), false);
       const runs: ReturnType<typeof storage.migrate>[] = [];
       await sql.begin(async (tx) => {
         await insert(tx, schema, 1, "'b'", "0");
@@ -140,7 +140,15 @@ for (const { version, url } of postgresUrls()) {
         runs.push(storage.migrate(), storage.migrate());
       });
       assert.deepEqual((await Promise.all(runs)).flat().map(({ name }) => name), ["target_indexes"]);
-      assert.equal(await storage.targets!.isIndexed(), true);
+      assert.equal(await hasTargetIndexes(place), true);
     });
   });
+}
+
+async function hasTargetIndexes({ schema, sql }: FreshSchema): Promise<boolean> {
+  const valid = await sql`
+    select 1 from pg_index
+    where indisvalid
+      and indexrelid in (to_regclass(${`${schema}.deliveries_target`}), to_regclass(${`${schema}.deliveries_target_ordered`}))`;
+  return valid.length === 2;
 }

@@ -126,9 +126,7 @@ for (const { version, url } of postgresUrls()) {
           debug: () => void sent++,
         });
         try {
-          await using storage = backendOf(Object.assign(postgresStorage(sql, { schema: given.place.schema }), {
-            [Symbol.asyncDispose]: () => sql.end(),
-          }));
+          const storage = backendOf(postgresStorage(sql, { schema: given.place.schema }));
           await storage.transaction(({ client }) => work(client));
           return sent;
         } finally {

@@ -14,11 +14,11 @@ const { url } = postgresUrls()[0]!;
 const ways: Record<string, (schema: string) => { storage: Backend; end(): Promise<unknown> }> = {
   "a client of postgres.js 3": (schema) => {
     const sql = postgres(url, { max: 2, onnotice: () => {} });
-    return { storage: postgresStorage(sql, { schema }), end: () => sql.end() };
+    return { storage: backendOf(postgresStorage(sql, { schema })), end: () => sql.end() };
   },
   "a pool of pg": (schema) => {
     const pool = new Pool({ connectionString: url, max: 2 });
-    return { storage: postgresStorage(pool, { schema }), end: () => pool.end() };
+    return { storage: backendOf(postgresStorage(pool, { schema })), end: () => pool.end() };
   },
   "a factory of postgres.js 3": (schema) => ({
     storage: backendOf(postgresStorage((options) => postgres(url, { ...options, onnotice: () => {} }), { schema })),

@@ -98,7 +98,7 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
     const { id } = (await given.fire(1, "x"))[0]!;
     for (const [size, deliveries] of Object.entries({ small: 1, large: 10_000 })) {
       calls[`prune a ${size} ${rule} event`] = (storage) =>
-        pruneAmong(storage, [{ id, cursor: id, deliveries }], request(rule));
+        pruneAmong(storage, [{ id, name: "", cursor: id, deliveries }], request(rule));
     }
   }
   return calls;

@@ -71,7 +71,7 @@ describe("connecting to a Postgres server with TLS", () => {
 
   const urlOf = (query: string, authority = "postgres@localhost") =>
     `postgres://${authority}:${server.port}/postgres?${query.replaceAll("$", server.folder)}`;
-  const command = async (url: string) => (await openStorage(url)).storage;
+  const command = async (url: string) => backendOf((await openStorage(url)).storage);
 
   /** How the server sees the session, or the error that the command would print. */
   async function outcome(

@@ -11,6 +11,7 @@ import {
 import { waitFor } from "../../support/wait_for.ts";
 import { execute, outbox as bind, Poison, Work } from "./app.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import type { DeliveryRecord } from "../../../src/storage/contract/records.ts";
 
 const APP = new URL("./app.ts", import.meta.url).pathname;
 
@@ -37,7 +38,7 @@ export interface Deployment extends AsyncDisposable {
   lapse(): Promise<void>;
   query(sql: string): Promise<Record<string, unknown>[]>;
   /** The deliveries of a receiver. */
-  rows(receiverKey: string): ReturnType<Outbox["storage"]["findDeliveries"]>;
+  rows(receiverKey: string): Promise<DeliveryRecord[]>;
   /** Waits until all deliveries of a receiver have this status. */
   all(receiverKey: string, status: string): Promise<void>;
 }

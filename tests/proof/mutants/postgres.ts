@@ -507,13 +507,6 @@ export const postgresMutants: readonly Mutant[] = [
       'tryLockKey("ordered_turns",',
       cases("claimOrdered races"),
     ],
-    [
-      "Postgres: an ordered claim never waits for an earlier release's first claim",
-      "and pg_try_advisory_xact_lock_shared(hashtextextended(receiver.key, 7301))",
-      "",
-      "first claim by release",
-      "tests/postgres/storage/ordered_turns.test.ts",
-    ],
   ]),
   ...mutantsOf(`${STATEMENTS}/fragments/order_keys.ts`, SUITE, [
     [

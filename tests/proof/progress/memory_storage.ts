@@ -9,7 +9,7 @@ import type { PauseRecord, StoragePauses } from "../../../src/storage/contract/p
 import type { ClaimedDelivery, DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
 import type { Answer, Fence, FencedSettlement } from "../../../src/storage/contract/settlement.ts";
 import { targetDigest } from "../../../src/storage/contract/keys.ts";
-import type { Backend, Position } from "../../../src/storage/contract/backend.ts";
+import { type Backend, isBackend, type Position } from "../../../src/storage/contract/backend.ts";
 import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { StorageTargets, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Instant } from "../../../src/util/instant.ts";
@@ -233,7 +233,6 @@ function targetsOf(table: Table): StorageTargets {
   }
 
   return {
-    isIndexed: () => Promise.resolve(true),
     recent(receivers, window, at) {
       const now = timeOf(at);
       return Promise.resolve(receivers.flatMap(({ key, isOrdered, lookbackMs = Infinity }) => {
@@ -377,6 +376,7 @@ export function memoryStorage(): Backend {
   const storage: Partial<Backend> = {
     ...missing("join", "yielding", "retract", "take", "acknowledge", "acknowledgeAll", "settleWithin", "reopen"),
     ...missing("findEvents", "wake", "listen", "migrate", "migrationScript", "rolesScript", "close"),
+    [isBackend]: true,
     name: "memory",
     address: "memory",
     capabilities: { singleWriter: false, maxConcurrency: Infinity },
@@ -394,7 +394,7 @@ export function memoryStorage(): Backend {
     } satisfies Partial<Backend["operations"]> as unknown as Backend["operations"],
     pendingMigrations: none,
     announce: () => Promise.resolve([]),
-    strangers: none,
+    unlistedReceivers: none,
     endStalled: zero,
     assignOrderKeys: zero,
     serialize: done,

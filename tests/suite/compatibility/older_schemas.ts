@@ -53,7 +53,7 @@ export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
         // A caller's transaction gets the driver's error.
         await assert.rejects(
           call,
-          name.endsWith(" in a transaction") ? /failures|cancellations|attempt_history/ : MigrationsMissing,
+          name.endsWith(" in a transaction") ? /pauses|failures|cancellations|attempt_history/ : MigrationsMissing,
           name,
         );
       }

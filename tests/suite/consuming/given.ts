@@ -12,6 +12,7 @@ import { WAITS_FOR_KEY } from "../../../src/storage/contract/message_order.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "../outbox/given.ts";
 import { OrderPlaced } from "./samples.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 export { type Cases, type Given, rejection, upTo } from "../outbox/given.ts";
 
@@ -30,15 +31,8 @@ export function billing(given: Given, work: Handler, options: Partial<ConsumerOp
 }
 
 /** The storage, with some methods of its inbox overridden. */
-export function withInbox(given: Given, overrides: Partial<Storage["inbox"]>): Storage {
-  return given.changed({
-    inbox: new Proxy(given.storage.inbox, {
-      get(target, name) {
-        const value: unknown = Reflect.get(overrides, name) ?? Reflect.get(target, name);
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    }),
-  });
+export function withInbox(given: Given, overrides: Partial<Backend["inbox"]>): Storage {
+  return given.changed({ inbox: overrides });
 }
 
 /** A handler that writes a note in the message's transaction. */

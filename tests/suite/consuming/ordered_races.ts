@@ -61,7 +61,7 @@ export const orderedRaceCases: Cases = {
       if (!given.oneWriter) await Promise.race([waits.promise, replayed]);
       return await messageOrder.reschedule(...args);
     };
-    const storage = backendOf(given.changed({ messageOrder: { reschedule } } as Partial<Storage>));
+    const storage = backendOf(given.changed({ messageOrder: { reschedule } }));
     await advanceKey({ storage, clock: systemClock }, KEY);
     await replayed;
     const claimed = await given.storage.inbox.claim(CLAIM);

@@ -8,7 +8,6 @@ import {
   PermanentFailure,
   receiveMessage,
   retryParked,
-  type Storage,
   unblockMessages,
 } from "../../../mod.ts";
 import { messagePayload } from "../../../src/operations/inspect/shown_payload.ts";
@@ -70,7 +69,7 @@ export const privateKeyCases: Cases = {
     let isDown = true;
     const declare: typeof applications.declare = (...args) =>
       isDown ? Promise.reject(new Error("connection lost")) : applications.declare(...args);
-    const storage = given.changed({ applications: { ...applications, declare } } as Partial<Storage>);
+    const storage = given.changed({ applications: { ...applications, declare } });
     const users = handle(SignedUp, () => Promise.reject(new PermanentFailure("a bug")));
     const one = billing(given, () => {}, { storage, handlers: { users } });
     await assert.rejects(receiveMessage(one, signUp(1)), /connection lost/);

@@ -10,7 +10,6 @@ import {
   receiver,
   RetryAfter,
   runConsumer,
-  type Storage,
 } from "../../../mod.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { aboutTime } from "../outbox/timing.ts";
@@ -18,9 +17,10 @@ import { billing, type Cases, comeDue, inbox as inboxRows, noting, rejection, st
 import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
 import { done, quick, type Running, start } from "./worker.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
 
 /** Parks messages as due, in this order. */
-async function park({ inbox }: Storage, messages: readonly IncomingMessage[]): Promise<void> {
+async function park({ inbox }: Backend, messages: readonly IncomingMessage[]): Promise<void> {
   for (const each of messages) {
     const messageId: string = JSON.parse(new TextDecoder().decode(each.body)).event_id;
     const row = { ...each, consumer: "billing", messageId, version: 1 };

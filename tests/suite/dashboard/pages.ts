@@ -188,9 +188,6 @@ export function pageTests(backend: Backend): void {
       await fireAll(shop.outbox, orders("timeout 1", "timeout 2", "bounced", "fine"));
       await deliverPending(shop.outbox);
       assert.match(await shop.read("failures"), /Dead mail 2 deliveries .*timeout .* Dead mail 1 delivery .*bounced/);
-      const samples = backendOf(shop.outbox.storage).samples!;
-      assert.deepEqual((await samples.failures("mail", 2)).map(({ id }) => id).sort(), ["2", "3"]);
-      assert.deepEqual((await samples.activity(2)).map(([, status]) => status), ["succeeded", "dead"]);
       const group = `requeue&receiver=mail&fingerprint=${fingerprintOf("PermanentFailure: timeout 1")}`;
       assert.match(await shop.read(group), /Requeue 2 deliveries\?/);
       assert.equal((await outboxHealth(shop.outbox)).dead, 3);
@@ -318,8 +315,6 @@ export function pageTests(backend: Backend): void {
         return [groups.reduce((sum, { count }) => sum + count, 0), isPartial];
       };
       assert.deepEqual([await totalOf(2), await totalOf(4)], [[3, true], [4, false]]);
-      const sampled = await backendOf(shop.outbox.storage).samples!.messages(2);
-      assert.deepEqual(sampled.map(({ messageId }) => messageId).sort(), ["closed2", "invalid", "later"]);
       assert.match(await shop.read("message&id=invalid"), /billing Dead .* Attempt 1 failed/);
       for (const [action, error, count] of [["discard", "invalid", 1], ["replay", "closed1", 2]]) {
         const response = await shop.post(
@@ -335,7 +330,11 @@ export function pageTests(backend: Backend): void {
       await using shop = await openShop(backend, [mail]);
       const samples = backendOf(shop.outbox.storage).samples!;
       const dead = (owner: string, count: number): Promise<ErrorCounts[]> =>
-        Promise.resolve([{ owner, status: "dead", errors: [["Error: refused", "", count, 0, 0, "1"]] }]);
+        Promise.resolve([{
+          owner,
+          status: "dead",
+          errors: [{ error: "Error: refused", target: "", count, firstMs: 0, lastMs: 0, exampleId: "1" }],
+        }]);
       samples.deliveryErrors = (_, size) => dead("mail", size!);
       samples.messageErrors = (size) => dead("billing", size! - 1);
       const partial = /This list is partial: .* run owed failed .*owed dead.* Dead mail at least 50,000 deliveries/;

@@ -247,10 +247,8 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
         db.close();
       });
 
-      it("a wrapped storage, and a closed outbox", async () => {
+      it("a closed outbox", async () => {
         await using app = await given([mail]);
-        const wrapped = createOutbox({ storage: new Proxy(app.outbox.storage, {}), receivers: [mail] });
-        assert.throws(() => transaction(app.db, () => fireSync(wrapped, app.db, Placed({ id: 1 }))), /a wrapper/);
         await app.outbox.close();
         assert.throws(() => app.place(Placed({ id: 1 })), /it was closed/);
         assert.deepEqual(app.stored(), NOTHING);

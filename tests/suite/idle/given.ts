@@ -1,7 +1,6 @@
 /** Runs a relay or consumer on a real database, one simulated minute at a time. */
 import type { CreateOutboxOptions, Outbox, Storage } from "../../../mod.ts";
 import { buildOutbox } from "../../../src/outbox.ts";
-import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { turn, waitFor } from "../../support/wait_for.ts";
 
@@ -31,9 +30,7 @@ export class Given {
     receivers: NonNullable<CreateOutboxOptions["receivers"]>,
     settings: CreateOutboxOptions["settings"] = {},
   ): Outbox {
-    // A wrapper would otherwise run every cleanup step, unlike the storage that users have.
-    const { stepsWithWork } = backendOf(this.#database.storage);
-    const storage = this.#tracked(Object.assign(this.#database.storage, { stepsWithWork }));
+    const storage = this.#tracked(this.#database.storage);
     // The search for orphans begins only after `orphanAfter`.
     return buildOutbox(
       { storage, receivers, settings: { wake: "poll", orphanAfter: { minutes: 3 }, ...settings } },

@@ -13,6 +13,7 @@ import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
+import { changedStorage, type StorageChanges } from "../../support/changed_storage.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
 import { UNRELATED } from "./samples.ts";
@@ -88,16 +89,9 @@ export class Given {
     await Promise.race([Promise.allSettled(writing), takeTime(LONGEST_WRITE_MS)]);
   }
 
-  /** The storage, with some methods overridden. */
-  changed(verbs: Partial<Backend>, storage: Backend = this.storage): Backend {
-    return new Proxy(storage, {
-      get(target, verb) {
-        const own = (verbs as Record<PropertyKey, unknown>)[verb];
-        if (own !== undefined) return own;
-        const value: unknown = Reflect.get(target, verb, target);
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    });
+  /** The storage, with some methods replaced; see `changedStorage`. */
+  changed(changes: StorageChanges, storage: Backend = this.storage): Backend {
+    return changedStorage(storage, changes);
   }
 
   /** Fires in one transaction. */

@@ -45,7 +45,7 @@ export async function openTursoServerless(): Promise<OpenDatabase> {
 
 function open(client: Client, aside: Client, second?: Client, remove = () => Promise.resolve()): OpenDatabase {
   const storage = backendOf(libsqlStorage(client, client.protocol === "file" ? {} : { address: "stand-in" }));
-  const other = second && libsqlStorage(second);
+  const other = second && backendOf(libsqlStorage(second));
   // Serializes writes with the outbox's background work, and reads too if there is only one connection.
   const turn = <R>(work: () => Promise<R>) => storage.yielding(work);
   const free = (sql: string) => aside !== client && sql.startsWith("select");

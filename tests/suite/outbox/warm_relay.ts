@@ -5,7 +5,7 @@ import type { RunningRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { type Given, upTo } from "./given.ts";
 import { onOrder, order, StockReserved } from "./samples.ts";
-import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 
 /** Enough for a few on each connection of a small pool that uses them in turn. */
 const WARM_UPS = 9;
@@ -49,7 +49,7 @@ export class WarmRelay implements AsyncDisposable {
       this.#runs++;
       await handler(ctx, this);
     }, { maxAttempts: 1, ...policy });
-    const acknowledge: Storage["acknowledge"] = async (...args) => {
+    const acknowledge: Backend["acknowledge"] = async (...args) => {
       if (this.#runs === 1) await beforeOpening?.();
       return await backendOf(storage).acknowledge(...args);
     };

@@ -41,9 +41,9 @@ export const blockedKeyCases: Cases = {
 
   "unblocking resumes the key and leaves the row dead": async (given) => {
     const { first, second } = await aBlockedKey(given);
-    assert.equal(await operations(given).countBlocking("stock.reserve", "a"), 1);
+    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 1);
     assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 1);
-    assert.equal(await operations(given).countBlocking("stock.reserve", "a"), 0);
+    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 0);
     assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 0);
     assert.deepEqual(idsOf(await heads(given, { blocksOnDead })), [second]);
     assert.equal((await given.row(first)).status, "dead");
@@ -126,9 +126,9 @@ export const blockedKeyCases: Cases = {
     for (const target of ["x", "y"]) await given.fire({ key: "a", target, orderKey: await digestOf(target) });
     const blocked = await operations(given).blocked(["stock.reserve"], 10);
     assert.deepEqual(blocked, [{ receiverKey: "stock.reserve", keys: 4, first: ["a", "a#b"] }]);
-    assert.equal(await operations(given).countBlocking("stock.reserve", "a"), 3);
+    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 3);
     assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 3);
-    assert.equal(await operations(given).countBlocking("stock.reserve", "a#b"), 1);
-    assert.equal(await operations(given).countBlocking("stock.reserve", "ab"), 1);
+    assert.equal((await operations(given).blocking("stock.reserve", "a#b")).length, 1);
+    assert.equal((await operations(given).blocking("stock.reserve", "ab")).length, 1);
   },
 };

@@ -19,7 +19,7 @@ import {
 } from "@owed/outbox";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { parkDue } from "../consuming/park_due.ts";
-import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { range } from "./samples.ts";
@@ -64,7 +64,7 @@ export function postgresTenants(connect: (url: string, options: object) => { end
     const schemas: string[] = [];
     while (schemas.length < TENANTS) schemas.push(stack.use(await freshSchema(url)).schema);
     const client = stack.adopt(connect(url, { max, onnotice() {} }), (client) => client.end());
-    return schemas.map((schema) => postgresStorage(client as never, { schema }));
+    return schemas.map((schema) => backendOf(postgresStorage(client as never, { schema })));
   };
 }
 

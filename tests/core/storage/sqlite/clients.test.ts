@@ -89,15 +89,15 @@ describe("libSQL: clients", () => {
   const setups: Record<string, (connect: () => Client) => { own: Client; storage: Backend }> = {
     "a plain client": (connect) => {
       const own = connect();
-      return { own, storage: libsqlStorage(own) };
+      return { own, storage: backendOf(libsqlStorage(own)) };
     },
     "a plain client that a factory returns": (connect) => {
       const own = connect();
-      return { own, storage: libsqlStorage(() => own) };
+      return { own, storage: backendOf(libsqlStorage(() => own)) };
     },
     "a plain client whose queued wrapper the storage has": (connect) => {
       const own = connect();
-      return { own, storage: libsqlStorage(queuedClient(own)) };
+      return { own, storage: backendOf(libsqlStorage(queuedClient(own))) };
     },
     "a second client that is queued": (connect) => ({
       own: queuedClient(connect()),
@@ -105,7 +105,7 @@ describe("libSQL: clients", () => {
     }),
     "a proxy that is queued": (connect) => {
       const own = queuedClient(forwardingTo(connect()));
-      return { own, storage: libsqlStorage(own) };
+      return { own, storage: backendOf(libsqlStorage(own)) };
     },
   };
   for (const [name, setUp] of Object.entries(setups)) {

@@ -137,7 +137,7 @@ describe("libSQL: plans", () => {
     const client = given.client();
     const filter = { receiverKeys: ["r1"], limit: 500 };
     const search = async () =>
-      (await libsqlPlansOf(client, ({ operations }) => operations.cancellableOfKey("a", filter))).at(-1)!;
+      (await libsqlPlansOf(client, ({ operations }) => operations.cancellable({ ...filter, eventKey: "a" }))).at(-1)!;
     assertTargeted("without the index", await search(), [/ORDER BY$/]);
     assert.match((await search()).join(), /INDEX owed_deliveries_owed/);
     await client.execute("create index owed_events_key on owed_events (key) where key is not null");
@@ -172,7 +172,7 @@ describe("libSQL: plans", () => {
         assertTargeted(`pruneCandidates ${rule}`, search);
         // An event that fits in a batch, and one that does not.
         for (const deliveries of [1, 10_000]) {
-          const candidates = [{ id: "a", cursor: "a", deliveries }];
+          const candidates = [{ id: "a", name: "", cursor: "a", deliveries }];
           const plans = await libsqlPlansOf(client, (storage) => pruneAmong(storage, candidates, request(rule)));
           assertEachTargeted(`prune ${rule}, ${deliveries} deliveries`, plans, /GROUP BY/);
         }

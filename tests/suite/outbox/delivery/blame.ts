@@ -1,6 +1,6 @@
 /** Failures of the database that must not count against a delivery. */
 import assert from "node:assert/strict";
-import { deliverPending, PermanentFailure, type Storage } from "../../../../mod.ts";
+import { deliverPending, PermanentFailure } from "../../../../mod.ts";
 import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
 import { RENEWAL_HEAD_START_MS, TAKEOVER_DELAY_MS } from "../../../../src/storage/connection/deadline.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
@@ -8,6 +8,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 
 const driverError = (fields: object) => Object.assign(new Error("from the driver"), fields);
 const lockTimeout = () => Promise.reject(driverError({ code: "55P03" }));
@@ -120,7 +121,7 @@ export const blameCases: Cases = {
     const waitForLock = () => Promise.race([unlocked.promise, takeTime(30_000).then(lockTimeout)]);
     // The renewal arrives after a takeover's own delay, so only the head start protects it.
     const renewalMs = (TAKEOVER_DELAY_MS + RENEWAL_HEAD_START_MS) / 2;
-    const renew: Storage["renew"] = (...args) =>
+    const renew: Backend["renew"] = (...args) =>
       unlocked.promise.then(() => takeTime(renewalMs)).then(() => given.storage.renew(...args));
     const other = given.changed({
       claim: (...args) => waitForLock().then(() => given.storage.claim(...args)),
@@ -129,7 +130,7 @@ export const blameCases: Cases = {
     let mails = 0;
     const mail = onOrder("mail", () => (mails++, takeTime(100_000)), { timeout: { hours: 1 } });
     // From the handler's start, the lock holds up the holder's own claims too.
-    const claim: Storage["claim"] = (...args) => (mails > 0 ? other : given.storage).claim(...args);
+    const claim: Backend["claim"] = (...args) => (mails > 0 ? other : given.storage).claim(...args);
     const outbox = given.outbox([mail], { storage: given.changed({ renew, claim }, other) });
     await given.fire(outbox, order());
     await using _holder = await given.relay(outbox);

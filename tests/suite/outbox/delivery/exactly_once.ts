@@ -1,11 +1,12 @@
 /** What a faster way to open or commit `ctx.transaction()` could break, on every backend. */
 import assert from "node:assert/strict";
-import { fire, joinTransaction, LeaseLost, type Storage } from "../../../../mod.ts";
+import { fire, joinTransaction, LeaseLost } from "../../../../mod.ts";
 import { ManualTimeout } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Case, type Cases, type Given, rejection, upTo } from "../given.ts";
 import { StockReserved } from "../samples.ts";
 import { assertFailsOnce, deliverWarm, succeededOnce, WarmRelay } from "../warm_relay.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 
 /** Keeps `count` transactions open, and so their connections. Disposal commits them in order. */
 export async function holdTransactions(given: Given, count: number): Promise<AsyncDisposable & { clients: unknown[] }> {
@@ -29,7 +30,7 @@ async function changeWhileOpening(given: Given, transactions: number, change: st
   const seen = { calls: 0, error: undefined as unknown };
   let mayClaim = true;
   // The relay must not take over the row itself.
-  const claim: Storage["claim"] = (...args) => mayClaim ? given.storage.claim(...args) : Promise.resolve([]);
+  const claim: Backend["claim"] = (...args) => mayClaim ? given.storage.claim(...args) : Promise.resolve([]);
   const warm = new WarmRelay(given, async (ctx) => {
     const { client } = await ctx.transaction().catch((error) => Promise.reject(seen.error = error));
     seen.calls++;
@@ -100,7 +101,7 @@ export const exactlyOnceCases: Cases = {
   "with a concurrency of 1, a handler starts after the previous one has committed": async (given) => {
     const deliveries = 5;
     let open = 0;
-    const acknowledge: Storage["acknowledge"] = async (...args) => {
+    const acknowledge: Backend["acknowledge"] = async (...args) => {
       const held = await given.storage.acknowledge(...args);
       const finish = held!.finish.bind(held);
       open++;

@@ -4,6 +4,7 @@ import type { Heads } from "../../../../src/storage/contract/ordered.ts";
 import { takeTime, turn, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";
+import type { RecentDelivery } from "../../../../src/storage/contract/targets.ts";
 
 const Step = event<{ key: string; n: number }>("steps.taken", { key: ({ key }) => key });
 
@@ -21,6 +22,10 @@ function noting(ran: string[], work: () => unknown = () => {}) {
   }, { ordered: true });
 }
 
+function dueRowOf(receiverKey: string): RecentDelivery {
+  return { id: "1", receiverKey, target: "", orderKey: "a", availableAt: 0n, isDue: true, waitMs: 0 };
+}
+
 /**
  * A storage whose replies can be held back or lost. A claim without a scan is a hand-over. Scans find nothing between the
  * first row and the first hand-over, so that they cannot take its row.
@@ -35,8 +40,8 @@ class Faults {
 
   constructor(given: Given) {
     this.storage = given.changed({
-      // Turns off the lookup of idle receivers, so that every poll sends a claim that can fail.
-      targets: { ...given.storage.targets!, isIndexed: () => Promise.resolve(false) },
+      // The receiver never looks idle, so that every poll sends a claim that can fail.
+      targets: { recent: (receivers) => Promise.resolve(receivers.map(({ key }) => dueRowOf(key))) },
       settle: (...args) => (this.log.push("settle"), given.storage.settle(...args)),
       claimOrdered: async (request) => {
         if (request.window > 0) return await this.#scan(() => given.storage.claimOrdered(request));
@@ -137,18 +142,6 @@ export const handOverCases: Cases = {
     reply.resolve();
     assert.deepEqual(await stopping, { succeeded: 1 });
     assert.deepEqual((await given.rows()).map(({ status }) => status), ["succeeded", "pending"]);
-  },
-
-  "a wrapper records every success itself": async (given) => {
-    const ran: string[] = [];
-    let settled = 0;
-    const storage = given.changed({ settle: (group) => (settled += group.length, given.storage.settle(group)) });
-    const outbox = given.outbox([noting(ran)], { storage });
-    await given.fire(outbox, ...of("a", 5));
-    await using relay = await given.relay(outbox);
-    await waitFor(() => ran.length === 5, { what: "the whole key" });
-    await relay.stop();
-    assert.ok(settled >= 5, `${settled} settlements`);
   },
 
   "slow keys that fill every slot make way for another key": async (given) => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { DatabaseUnreachable, deliverPending, pause, type Storage } from "../../../../mod.ts";
+import { DatabaseUnreachable, deliverPending, pause } from "../../../../mod.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { dialectOf } from "../../storage/dialect.ts";
 import type { OpenDatabase } from "../../storage/harness.ts";
@@ -7,6 +7,7 @@ import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { blameCases } from "./blame.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
@@ -42,7 +43,7 @@ async function statuses({ storage }: OpenDatabase) {
 /** Starts a relay whose outcomes fail until `repair`, and resolves once a claimed delivery is waiting for that. */
 async function relayInOutage(given: Given) {
   let isFull = true;
-  const settle: Storage["settle"] = (...args) =>
+  const settle: Backend["settle"] = (...args) =>
     isFull ? Promise.reject(new Error("full")) : given.storage.settle(...args);
   const ran: string[] = [];
   const hasFailed = () => /could not record/.test(given.logs.everything);

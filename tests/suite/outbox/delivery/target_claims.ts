@@ -11,7 +11,6 @@ import {
   resume,
   RetryAfter,
   showEvent,
-  type Storage,
   type TaskMessage,
 } from "../../../../mod.ts";
 import { drainOutbox } from "../../../../src/delivery/drain_outbox.ts";
@@ -26,7 +25,6 @@ import { range } from "../../storage/samples.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
-import { aboutTime } from "../timing.ts";
 
 const ACME = { receiver: "hooks", target: "acme" };
 const both = { targets: () => ["acme", "other"] };
@@ -176,22 +174,6 @@ export const targetClaimCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 8 });
   },
 
-  "a relay that cannot claim by target waits at a target's limit": aboutTime(async (given) => {
-    let [claims, delivered] = [0, 0];
-    const storage = given.changed({
-      targets: { ...given.storage.targets!, isIndexed: () => Promise.resolve(false) },
-      claim: (request) => (claims++, given.storage.claim(request)),
-    });
-    const options = { targets: () => ["acme"], perTarget: { rateLimit: { max: 1, per: { hours: 1 } } } };
-    const { outbox, clock } = clocked(given, [onOrder("hooks", () => void delivered++, options)], { storage });
-    await given.fire(outbox, order(1), order(2));
-    await using _relay = await given.relay(outbox);
-    await waitFor(() => delivered === 1, { what: "the first delivery" });
-    await clock.step({ seconds: 1 });
-    assert.ok(claims < 10, `${claims} claims`);
-    await waitFor(() => (clock.advance({ minutes: 10 }), delivered === 2), { what: "the next period" });
-  }),
-
   "a paused target's delivery says so, and holds what is requeued or replayed": async (given) => {
     const outbox = given.outbox([failing("hooks", { ...both, maxAttempts: 1 })]);
     const [id] = await given.fire(outbox, order());
@@ -227,21 +209,5 @@ export const targetClaimCases: Cases = {
     ]);
     await assert.rejects(pause(outbox, { ...ACME, target: "" }), /non-empty string/);
     await assert.rejects(pause(outbox, { lane: "default", target: "acme" }), /name its receiver/);
-  },
-
-  "a storage that cannot claim by target still delivers, and holds a paused target's receiver": async (given) => {
-    const unindexed = { isIndexed: () => Promise.resolve(false) };
-    for (const targets of [undefined, unindexed]) {
-      const storage = new Proxy(given.changed({}), {
-        get: (own, name: keyof Storage) => name === "targets" ? targets : own[name],
-      });
-      const outbox = given.outbox([onOrder("hooks", nothing, both)], { storage });
-      await given.fire(outbox, order(1));
-      await assert.rejects(pause(outbox, ACME), /Cannot pause a target/);
-      await pause(given.outbox([onOrder("hooks")]), ACME);
-      assert.deepEqual(await deliverPending(outbox, { concurrency: 2 }), {});
-      await resume(outbox, ACME);
-      assert.deepEqual(await deliverPending(outbox, { concurrency: 2 }), { succeeded: 2 });
-    }
   },
 };

@@ -18,6 +18,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, rejection } from "../given.ts";
 import { onOrder } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import type { Backend } from "../../../../src/storage/contract/backend.ts";
 
 const DOWN = unavailable("unreachable", "no connection to db", "db", new Error("password=secret"));
 const HEALTHY = [200, 200, undefined];
@@ -41,7 +42,7 @@ async function laterProbes(outbox: Outbox): Promise<unknown[]> {
 
 /** An outbox whose database is down until the test changes `database.answer`. */
 function early(given: Given) {
-  const database = { answer: (): ReturnType<Outbox["storage"]["pendingMigrations"]> => Promise.reject(DOWN) };
+  const database = { answer: (): ReturnType<Backend["pendingMigrations"]> => Promise.reject(DOWN) };
   const storage = given.changed({ pendingMigrations: () => database.answer() });
   return { database, outbox: given.outbox([onOrder("stock")], { storage }) };
 }

@@ -207,8 +207,6 @@ export const eraseCases: Cases = {
       });
     }
     assert.deepEqual(await counts(outbox, { eventIds: [] }), NONE);
-    const old = given.outbox([], { storage: given.changed({ operations: {} as never, migrations: [] }) });
-    await assert.rejects(erase(old, ZOE), /lacks operations.erasure/);
   },
 
   "a running delivery keeps its key, and is cancelled instead of retried": async (given) => {

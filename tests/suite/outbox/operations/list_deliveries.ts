@@ -18,7 +18,7 @@ import {
 import { coreOf } from "../../../../src/core.ts";
 import { deliveryErrors } from "../../../../src/operations/summaries/errors.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
-import type { BackendDeliveryLog } from "../../../../src/storage/contract/delivery_log.ts";
+import type { StorageDeliveryLog } from "../../../../src/storage/contract/delivery_log.ts";
 import { byId } from "../../../../src/storage/sql/claimed.ts";
 import { fingerprintOf } from "../../../../src/operations/shared/fingerprint.ts";
 import { LISTED_STATUSES, type ListedStatus, matchingIds } from "../../../../src/operations/inspect/list_deliveries.ts";
@@ -67,10 +67,8 @@ async function someDead(given: Given, count: number, isDead: (position: number) 
 }
 
 /** A storage in which some of the searches are replaced. */
-function withSearches(given: Given, replace: (log: BackendDeliveryLog) => Partial<BackendDeliveryLog>): Storage {
-  const { operations } = backendOf(given.storage);
-  const deliveryLog = { ...given.storage.operations.deliveryLog!, ...replace(operations.deliveryLog) };
-  return given.changed({ operations: Object.create(operations, { deliveryLog: { value: deliveryLog } }) });
+function withSearches(given: Given, replace: (log: StorageDeliveryLog) => Partial<StorageDeliveryLog>): Storage {
+  return given.changed({ operations: { deliveryLog: replace(given.storage.operations.deliveryLog) } });
 }
 
 export const listDeliveriesCases: Cases = {
@@ -194,7 +192,7 @@ export const listDeliveriesCases: Cases = {
     assert.deepEqual(await listed("failed", "succeeded"), ["mail claimed"]);
     assert.deepEqual(await listed("failed", "claimed"), ["mail claimed", "stock claimed"]);
     assert.deepEqual(await listed("pending"), []);
-    const [queue] = await backendOf(outbox.storage).samples!.queues(10, undefined, "mail");
+    const [queue] = await backendOf(outbox.storage).samples!.queues(undefined, "mail");
     assert.deepEqual([queue!.failing, queue!.running], [1, 1]);
   },
 

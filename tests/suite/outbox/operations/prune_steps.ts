@@ -14,13 +14,13 @@ import {
 import { ERASURE_STEPS, EXPIRY_STEPS, firstRetainedId } from "../../../../src/operations/remove/cleanup_plan.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
 import type { CleanupStep } from "../../../../src/storage/contract/cleanup.ts";
-import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { targetKey } from "../../../../src/storage/contract/keys.ts";
 import { PROBED_ROWS } from "../../../../src/storage/sql/cleanup.ts";
 import { billing } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, tracesOf } from "./erase_given.ts";
+import type { Storage } from "../../../../src/storage/contract/storage.ts";
 
 const RETENTION_MS = 90 * 86_400_000;
 const NOTHING = { events: 0, deliveries: 0 };
@@ -30,7 +30,7 @@ function dies(): never {
 }
 
 /** Searches all steps, with the default retention. */
-export function stepsWithWork({ storage }: Pick<Given, "storage">, at?: Date): Promise<readonly CleanupStep[]> {
+export function stepsWithWork({ storage }: { readonly storage: Storage }, at?: Date): Promise<readonly CleanupStep[]> {
   const now = at && BigInt(at.getTime()) * 1000n;
   return backendOf(storage).stepsWithWork({
     steps: [...ERASURE_STEPS, ...EXPIRY_STEPS, "cancelStranded"],
@@ -194,38 +194,6 @@ export const pruneStepCases: Cases = {
     await given.database.query(`update ${events} set causation_id = '${cause}' where id = '${effect}'`);
     await given.storage.operations.erasure!.eraseEvents([cause], undefined, "cascading");
     assert.deepEqual(await pruneOnly("cascading", given, outbox), { events: 1, deliveries: 0 });
-  },
-
-  "a schema without the table of pauses is pruned": async (given) => {
-    await using database = await given.fresh();
-    await database.storage.migrate();
-    await using older = given.unheard({ events: [Changed], storage: database.storage });
-    await database.query(`drop table ${database.table("pauses")}`);
-    for (const user of ["zoe", "maxine"]) {
-      await change(older, user);
-      assert.equal((await pruneEvents(older, { now: later({ hours: 24 * 91 }) })).events, 1);
-    }
-    assert.deepEqual(await stepsWithWork(database), ["pruneTargets"]);
-  },
-
-  "a wrapper's own steps always run": async (given) => {
-    const calls: string[] = [];
-    const prune: StorageOperations["prune"] = ({ rule }) => {
-      calls.push(rule);
-      return Promise.resolve({ ...NOTHING, next: null });
-    };
-    const pruneCancellations = () => Promise.resolve(void calls.push("cancellations"));
-    const operations = Object.assign(Object.create(given.storage.operations), { prune, pruneCancellations });
-    await pruneEvents(given.outbox([], { storage: given.changed({ operations }) }));
-    const targets = {
-      ...given.storage.targets!,
-      prune(): Promise<number> {
-        calls.push("targets");
-        return Promise.resolve(0);
-      },
-    };
-    await pruneEvents(given.outbox([], { storage: given.changed({ targets }) }));
-    assert.deepEqual(calls, ["succeeded", "settled", "ordinary", "own", "cancellations", "targets"]);
   },
 
   "an aborted prune rejects although none has work": async (given) => {

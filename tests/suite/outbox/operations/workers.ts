@@ -4,8 +4,9 @@ import { coreOf } from "../../../../src/core.ts";
 import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases } from "../given.ts";
+import type { RelayReport } from "../../../../src/operations/monitor/workers.ts";
 
-const report = {
+const listed = {
   kind: "relay",
   host: "hôst",
   app: "shop",
@@ -14,6 +15,26 @@ const report = {
   slots: 4,
   busySlots: 1,
 } as const;
+
+const report: RelayReport = {
+  ...listed,
+  outages: [],
+  staleStatements: [],
+  lanes: [],
+  receivers: [],
+  receiverCount: 0,
+  publishing: 0,
+  running: [],
+  isMonitoring: true,
+  waits: [],
+  suspended: [],
+  suspensions: [],
+  heldTargets: [],
+  unhandled: [],
+  untakenTasks: [],
+  targetOutages: [],
+  isPartial: false,
+};
 
 export const workerCases: Cases = {
   "lists a silent worker first as lost, and drops one that shut down": async (given) => {
@@ -28,7 +49,7 @@ export const workerCases: Cases = {
     assert.deepEqual(await states(), ["b true", "a false"]);
     await a![Symbol.asyncDispose]();
     assert.deepEqual(await listWorkers(outbox), [
-      { ...report, worker: "b", lanes: [], consumer: null, topics: [], heartbeatAgeMs: 20_000, isLost: true },
+      { ...listed, worker: "b", lanes: [], consumer: null, topics: [], heartbeatAgeMs: 20_000, isLost: true },
     ]);
   },
 };
