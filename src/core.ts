@@ -9,7 +9,7 @@ import type { ResolvedSettings } from "./declaration/settings.ts";
 import type { Observers } from "./util/observers.ts";
 import type { Backend } from "./storage/contract/backend.ts";
 import type { DatabaseCheck } from "./storage/connection/database_check.ts";
-import type { RelayNeeds } from "./storage/contract/operations.ts";
+import type { RelayNeeds } from "./storage/contract/access.ts";
 import type { Storage } from "./storage/contract/storage.ts";
 import type { Liveness } from "./util/liveness.ts";
 import { otherCopyHint, thisCopy } from "./util/copies.ts";

@@ -17,6 +17,7 @@ import {
 import { verifyWebhook, webhookBroker } from "../../src/brokers/webhook/mod.ts";
 import { listOf, type Setting, type Timed, type Workload } from "./workload.ts";
 import { backendOf } from "../../src/storage/contract/backend.ts";
+import { lookupQueries } from "../../src/operations/inspect/lookup_queries.ts";
 
 type Schema = NonNullable<AnyEventDefinition["schema"]>;
 
@@ -36,7 +37,7 @@ function removing(what: string, schema: Schema): Workload {
       const lines = linesOf(size);
       return async () => {
         await outbox.transaction((tx) => fire(tx, Ordered({ lines })));
-        const [stored] = await backendOf(db.storage).operations.latestEvents(1);
+        const [stored] = await backendOf(db.storage).queries(lookupQueries).latestEvents(1);
         return stored!.payload.match(/\{"sku":"[\w-]+","quantity":\d+\}/g)!.length;
       };
     },

@@ -3,6 +3,7 @@ import { event, type Receiver, receiver } from "../../mod.ts";
 import { targetDigest } from "../../src/storage/contract/keys.ts";
 import type { Database } from "./databases.ts";
 import { backendOf } from "../../src/storage/contract/backend.ts";
+import { successQueries } from "../../src/storage/sql/queries/successes.ts";
 
 export const Placed = event("placed");
 
@@ -30,7 +31,7 @@ export async function storeRows(db: Database, rows: StoredRows): Promise<(n: num
   const startMs = Date.now() - rows.events * 10 - 1000;
   for (const statement of [...insertsOf(db, rows, startMs), db.analyze]) await db.run(statement);
   // As a running relay would have done.
-  await backendOf(db.storage).operations.rememberSuccesses();
+  await backendOf(db.storage).queries(successQueries).rememberSuccesses();
   return (n) => {
     const time = (startMs + n * 10).toString(16).padStart(12, "0");
     return `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-000000000000`;

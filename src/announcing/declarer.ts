@@ -4,6 +4,7 @@ import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
+import { applicationQueries } from "../storage/sql/queries/applications.ts";
 
 const log = logger(["firing"]);
 
@@ -42,7 +43,9 @@ export class Declarer {
     }
     try {
       const declarations = declarationsOf(this.#source, role);
-      if (declarations.length > 0) await storage.applications.declare(identity.app, declarations, clock.now());
+      if (declarations.length > 0) {
+        await storage.queries(applicationQueries).declare(identity.app, declarations, clock.now());
+      }
       this.#dueAt[role] = startedAt + DECLARE_EVERY_MS;
     } catch (error) {
       if (rejectionScope(error) === undefined) {

@@ -9,9 +9,9 @@ export { handle } from "../consuming/handler.ts";
 export { receiveMessage, retryParked } from "../consuming/receive_message.ts";
 export { runConsumer } from "../consuming/run_consumer.ts";
 export { showMessage } from "../operations/inspect/attempt_history.ts";
-export { deadMessages, discardMessages, replayMessages } from "../operations/recover/dead_messages.ts";
-export { reconcileMessages } from "../operations/recover/reconcile.ts";
-export { unblockMessages } from "../operations/recover/unblock_messages.ts";
+export { deadMessages, discardMessages, replayMessages } from "../operations/messages/dead_messages.ts";
+export { reconcileMessages } from "../operations/messages/reconcile.ts";
+export { unblockMessages } from "../operations/messages/unblock_messages.ts";
 export { publish } from "../publishing/publish.ts";
 
 export type { Consumer } from "../consuming/consumer.ts";
@@ -38,14 +38,14 @@ export type {
   DeadMessagesOptions,
   DiscardMessagesOptions,
   ReplayMessagesOptions,
-} from "../operations/recover/dead_messages.ts";
-export type { MessageSelection } from "../operations/recover/message_selection.ts";
-export type { Gap, Reconciled, ReconcileMessagesOptions } from "../operations/recover/reconcile.ts";
+} from "../operations/messages/dead_messages.ts";
+export type { MessageSelection } from "../operations/messages/message_selection.ts";
+export type { Gap, Reconciled, ReconcileMessagesOptions } from "../operations/messages/reconcile.ts";
 export type {
   BlockingMessage,
   UnblockedMessages,
   UnblockMessagesOptions,
-} from "../operations/recover/unblock_messages.ts";
+} from "../operations/messages/unblock_messages.ts";
 export type { AlsoAs } from "../publishing/also_as.ts";
 export type { PublishedEvent, PublishOptions } from "../publishing/publish.ts";
 export type { DeadReason } from "../storage/contract/inbox.ts";

@@ -17,17 +17,17 @@ export { quietReceivers } from "../operations/monitor/quiet.ts";
 export { settled } from "../operations/monitor/settled.ts";
 export { listWorkers } from "../operations/monitor/workers.ts";
 export { listPauses, pause, resume } from "../operations/pause.ts";
-export { backfill } from "../operations/recover/backfill.ts";
-export { cancelDeliveries } from "../operations/recover/cancel.ts";
-export { dismissDeliveries } from "../operations/recover/dismiss.ts";
-export { notifyRelay } from "../operations/recover/notify.ts";
-export { replayEvents } from "../operations/recover/replay.ts";
-export { replayDeliveries } from "../operations/recover/replay_deliveries.ts";
-export { requeueDead } from "../operations/recover/requeue.ts";
-export { retryNow } from "../operations/recover/retry.ts";
-export { unblockKey } from "../operations/recover/unblock.ts";
-export { erase } from "../operations/remove/erase.ts";
-export { pruneEvents } from "../operations/remove/prune.ts";
+export { backfill } from "../operations/replay/backfill.ts";
+export { cancelDeliveries } from "../operations/cancel/cancel.ts";
+export { dismissDeliveries } from "../operations/requeue/dismiss.ts";
+export { notifyRelay } from "../operations/notify.ts";
+export { replayEvents } from "../operations/replay/replay.ts";
+export { replayDeliveries } from "../operations/replay/replay_deliveries.ts";
+export { requeueDead } from "../operations/requeue/requeue.ts";
+export { retryNow } from "../operations/requeue/retry.ts";
+export { unblockKey } from "../operations/requeue/unblock.ts";
+export { erase } from "../operations/erase/erase.ts";
+export { pruneEvents } from "../operations/prune/prune.ts";
 
 export type { DocumentInfo } from "../catalogue/asyncapi.ts";
 export type {
@@ -77,17 +77,18 @@ export type {
   Resumed,
   ResumeOptions,
 } from "../operations/pause.ts";
-export type { Backfilled, BackfillOptions, BackfillProgress } from "../operations/recover/backfill.ts";
-export type { CancelDeliveriesOptions, Cancelled } from "../operations/recover/cancel.ts";
-export type { DismissDeliveriesOptions, Dismissed } from "../operations/recover/dismiss.ts";
-export type { Replayed, ReplayEventsOptions, ReplayProgress } from "../operations/recover/replay.ts";
-export type { ReplayDeliveriesOptions } from "../operations/recover/replay_deliveries.ts";
-export type { Requeued, RequeueDeadOptions } from "../operations/recover/requeue.ts";
-export type { Retried, RetryNowOptions } from "../operations/recover/retry.ts";
-export type { Unblocked, UnblockKeyOptions } from "../operations/recover/unblock.ts";
-export type { Erased, EraseOptions } from "../operations/remove/erase.ts";
-export type { Pruned, PruneEventsOptions, PruneProgress } from "../operations/remove/prune.ts";
+export type { Backfilled, BackfillOptions, BackfillProgress } from "../operations/replay/backfill.ts";
+export type { CancelDeliveriesOptions, Cancelled } from "../operations/cancel/cancel.ts";
+export type { DismissDeliveriesOptions, Dismissed } from "../operations/requeue/dismiss.ts";
+export type { Replayed, ReplayEventsOptions, ReplayProgress } from "../operations/replay/replay.ts";
+export type { ReplayDeliveriesOptions } from "../operations/replay/replay_deliveries.ts";
+export type { Requeued, RequeueDeadOptions } from "../operations/requeue/requeue.ts";
+export type { Retried, RetryNowOptions } from "../operations/requeue/retry.ts";
+export type { Unblocked, UnblockKeyOptions } from "../operations/requeue/unblock.ts";
+export type { Erased, EraseOptions } from "../operations/erase/erase.ts";
+export type { Pruned, PruneEventsOptions, PruneProgress } from "../operations/prune/prune.ts";
 export type { EventPeriod } from "../operations/shared/event_scan.ts";
 export type { ErrorDetail, FailureRecord } from "../storage/contract/failures.ts";
-export type { ListedDelivery, ListedStatus, TargetCounts } from "../storage/contract/delivery_log.ts";
+export type { ListedDelivery, TargetCounts } from "../operations/inspect/delivery_queries.ts";
+export type { ListedStatus } from "../operations/inspect/delivery_search.ts";
 export type { Progress } from "../util/progress.ts";

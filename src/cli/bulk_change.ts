@@ -1,9 +1,9 @@
 // The steps that the bulk commands share: preview, confirm, run until stopped, and show progress.
 import type { Outbox } from "../core.ts";
-import { ineligibleDeliveries, type Skipped, withRemainder } from "../operations/recover/skipped.ts";
+import { ineligibleDeliveries, type Skipped, withRemainder } from "../operations/shared/skipped.ts";
 import type { PreviewOptions } from "../operations/shared/preview.ts";
 import { onStop } from "../relay/signals.ts";
-import type { DeliveryMatch } from "../storage/contract/event_log.ts";
+import type { DeliveryMatch } from "../storage/sql/fragments.ts";
 import type { Progress } from "../util/progress.ts";
 import { confirm, type ConfirmFlags, reportShortfall } from "./confirm.ts";
 import type { App } from "./open_app.ts";

@@ -4,7 +4,7 @@ import { optional } from "@optique/core/modifiers";
 import type { Parser } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
-import type { RequeueDeadOptions } from "../operations/recover/requeue.ts";
+import type { RequeueDeadOptions } from "../operations/requeue/requeue.ts";
 import { deliveryIdOption, deliveryIdsOf, receiverOption } from "./ids.ts";
 import {
   appArgument,

@@ -1,4 +1,4 @@
-import type { Skipped, SkipReason } from "../operations/recover/skipped.ts";
+import type { Skipped, SkipReason } from "../operations/shared/skipped.ts";
 import { printResult } from "./command.ts";
 import { type Lines, pluralize } from "./output.ts";
 import { owedCommand } from "../util/command_line.ts";

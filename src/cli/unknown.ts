@@ -3,7 +3,7 @@
 import { coreOf } from "../core.ts";
 import { type KnownNames, knownNames, unknownIds } from "../operations/inspect/lookups.ts";
 import { takeUncheckedReceivers } from "../operations/shared/unknown_names.ts";
-import type { DeliveryMatch } from "../storage/contract/event_log.ts";
+import type { DeliveryMatch } from "../storage/sql/fragments.ts";
 import { exitCodes, UsageError } from "./exit_codes.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import type { App } from "./open_app.ts";

@@ -10,15 +10,15 @@ import type { Outcome } from "../retry/outcome.ts";
 import { rejectedForMs } from "../retry/rejected_payload.ts";
 import { decideWithReruns } from "../retry/reruns.ts";
 import { excuseStaleStatement } from "../retry/stale_statements.ts";
-import type { ClaimedMessage, InboxSettlement } from "../storage/contract/inbox.ts";
+import { type ClaimedMessage, type InboxSettlement, NO_HANDLER } from "../storage/contract/inbox.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import type { InboxAttempt } from "./inbox_attempt.ts";
 import type { Unreadable } from "../messaging/decode_envelope.ts";
-import { NO_HANDLER } from "../storage/contract/waits.ts";
 import type { Clock } from "../util/clock.ts";
 import type { Instant } from "../util/instant.ts";
 import { logger } from "../util/log.ts";
 import { explainFrozenPayload } from "../retry/frozen_payload.ts";
+import { attemptHistoryQueries } from "../storage/sql/queries/attempt_history.ts";
 
 const log = logger(["consuming"]);
 
@@ -121,7 +121,7 @@ export async function mismatched(attempt: InboxAttempt, error: unknown): Promise
   const { consumer: { name, storage, clock }, parked, ageMs } = attempt;
   const waitedMs = parked && await rejectedForMs(
     async () => {
-      const histories = await storage.operations.messageHistory(parked.messageId);
+      const histories = await storage.queries(attemptHistoryQueries).ofMessage(parked.messageId);
       return histories.find(({ consumer }) => consumer === name)?.failures;
     },
     Number(nowOf(clock) / 1000n),

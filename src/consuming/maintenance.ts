@@ -3,7 +3,7 @@ import { ambient, isAnyOpen } from "../firing/ambient.ts";
 import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
 import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
-import { advanceStalledKeys } from "../operations/recover/advance_key.ts";
+import { advanceStalledKeys } from "../operations/messages/advance_key.ts";
 import { privateDeclarationOf } from "../announcing/declarations.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -12,6 +12,7 @@ import { stateOf } from "../util/resettable_state.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { serverLimitMs } from "./execute.ts";
 import { logStorageFailure } from "./storage_failure.ts";
+import { applicationQueries } from "../storage/sql/queries/applications.ts";
 
 const log = logger(["consuming"]);
 /**
@@ -51,16 +52,18 @@ async function declarePrivateFields({ name, core, storage, handlers, clock }: Bo
   const declarations = [...handlers].filter(([, { event }]) => event.private.length > 0)
     .map(([topic, { event }]) => privateDeclarationOf({ name: event.name, topics: [topic] }));
   if (declarations.length === 0) return;
-  await storage.applications.declare(core?.identity.app ?? DEFAULT_APP, declarations, clock.now()).catch((error) => {
-    if (rejectionScope(error) === undefined) throw error;
-    warnOnce(handlers, "cannot declare", null, () => {
-      log.warn(
-        "consumer {consumer} could not record its private fields, so a process that does not list it shows its keys; " +
-          "grant select, insert and update on the table declarations",
-        { consumer: name },
-      );
-    });
-  });
+  await storage.queries(applicationQueries).declare(core?.identity.app ?? DEFAULT_APP, declarations, clock.now()).catch(
+    (error) => {
+      if (rejectionScope(error) === undefined) throw error;
+      warnOnce(handlers, "cannot declare", null, () => {
+        log.warn(
+          "consumer {consumer} could not record its private fields, so a process that does not list it shows its keys; " +
+            "grant select, insert and update on the table declarations",
+          { consumer: name },
+        );
+      });
+    },
+  );
 }
 
 /** Whether another release of the consumer handles this topic, and has run lately. */

@@ -1,9 +1,9 @@
 // Processes a message when it arrives. Usually one transaction inserts its row and runs its handler. If a crash or a
 // later message must be able to see the row meanwhile, it is committed first, and the message runs as a retry does.
 
-import { advanceKey, lockKey } from "../operations/recover/advance_key.ts";
+import { advanceKey, lockKey } from "../operations/messages/advance_key.ts";
 import type { KeptMessage, StoredMessage } from "../storage/contract/inbox.ts";
-import { WAITS_FOR_KEY } from "../storage/contract/message_order.ts";
+import { WAITS_FOR_KEY } from "../storage/sql/queries/message_order.ts";
 import type { Fence } from "../storage/contract/settlement.ts";
 import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";

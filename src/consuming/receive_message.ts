@@ -2,7 +2,7 @@ import type { Outbox } from "../core.ts";
 import { MigrationsMissing } from "../errors.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import type { StoredMessage } from "../storage/contract/inbox.ts";
-import { WAITS_FOR_KEY } from "../storage/contract/message_order.ts";
+import { messageOrderQueries, WAITS_FOR_KEY } from "../storage/sql/queries/message_order.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { boundConsumerOf, type Consumer } from "./consumer.ts";
@@ -132,9 +132,9 @@ async function retryResent(
   { headers }: IncomingMessage,
   worker: SingleCallWorker,
 ): Promise<ConsumeOutcome | undefined> {
-  const { storage: { messageOrder }, clock } = consumer;
+  const { storage, clock } = consumer;
   if (!original.isParked || original.availableAt === WAITS_FOR_KEY) return undefined;
-  if (!await messageOrder.reschedule(original, FIRST_IN_QUEUE, clock.now())) return undefined;
+  if (!await storage.queries(messageOrderQueries).reschedule(original, FIRST_IN_QUEUE, clock.now())) return undefined;
   const [claimed] = await claimParked(consumer, worker, 1);
   if (claimed === undefined) return undefined;
   using _claim = worker.claims.hold(claimed.fence);

@@ -2,7 +2,7 @@
 
 import { logger } from "../util/log.ts";
 import type { ClaimedMessage, InboxSettlement } from "../storage/contract/inbox.ts";
-import { advanceKey } from "../operations/recover/advance_key.ts";
+import { advanceKey } from "../operations/messages/advance_key.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { callOnDead, type ConsumeOutcome, report, reportUnprocessed } from "./report.ts";
 import { decideInboxSettlement, type FailureSettlement } from "./decide_inbox_settlement.ts";
@@ -14,6 +14,7 @@ import type { Worker } from "./worker.ts";
 import { minRerunWaitMs, outageWaitMs } from "../retry/backoff.ts";
 import { isThrown } from "../retry/control_errors.ts";
 import { countRerun } from "../retry/reruns.ts";
+import { messageQueries } from "../operations/messages/queries.ts";
 
 const log = logger(["consuming"]);
 
@@ -73,7 +74,7 @@ export async function passTurn(consumer: BoundConsumer, worker: Worker, message:
   const { name, policy, storage, clock } = consumer;
   try {
     const hasRun = missingHandler(consumer, { topic, version: version ?? 1 }) === undefined;
-    if (!policy.ordered && hasRun) await storage.messageOrder.unblock([fence.id], clock.now());
+    if (!policy.ordered && hasRun) await storage.queries(messageQueries).unblock([fence.id], clock.now());
     if (await advanceKey(consumer, { consumer: name, key })) worker.onDue();
   } catch (error) {
     logStorageFailure("consumer {consumer} could not start the next message of a key ({error}); it runs later", {

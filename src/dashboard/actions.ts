@@ -1,16 +1,16 @@
 // The changes that an operator can make in the dashboard. A GET request previews an action with a dry run
 // (`pages/confirm.ts`), and the form's POST performs it.
 
-import { cancelDeliveries } from "../operations/recover/cancel.ts";
-import { changeDeadMessages } from "../operations/recover/dead_messages.ts";
-import { dismissDeliveries } from "../operations/recover/dismiss.ts";
-import { erase } from "../operations/remove/erase.ts";
+import { cancelDeliveries } from "../operations/cancel/cancel.ts";
+import { changeDeadMessages } from "../operations/messages/dead_messages.ts";
+import { dismissDeliveries } from "../operations/requeue/dismiss.ts";
+import { erase } from "../operations/erase/erase.ts";
 import { pause, type PauseOptions, type PauseTarget, resume } from "../operations/pause.ts";
 import { Preview, type PreviewOptions } from "../operations/shared/preview.ts";
-import { replayDeliveries } from "../operations/recover/replay_deliveries.ts";
-import { requeueDead } from "../operations/recover/requeue.ts";
-import { retryNow, type RetryNowOptions } from "../operations/recover/retry.ts";
-import { unblockKey } from "../operations/recover/unblock.ts";
+import { replayDeliveries } from "../operations/replay/replay_deliveries.ts";
+import { requeueDead } from "../operations/requeue/requeue.ts";
+import { retryNow, type RetryNowOptions } from "../operations/requeue/retry.ts";
+import { unblockKey } from "../operations/requeue/unblock.ts";
 import { errorType, logger } from "../util/log.ts";
 import {
   choiceOf,

@@ -16,6 +16,7 @@ import { DeliveryPipeline } from "./pipeline.ts";
 import { clampedConcurrency } from "./concurrency.ts";
 import { deliveryStateOf } from "./state.ts";
 import { orphanReopenerOf } from "./orphan_reopener.ts";
+import { heartbeatQueries } from "../storage/sql/queries/heartbeats.ts";
 
 /** The firing code is waiting, so an outcome that cannot be recorded by then is left to the relay. */
 const SETTLE_TIMEOUT_MS = 5_000;
@@ -101,7 +102,7 @@ async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<
   const limited = keys.filter((key) => registry.receivers.get(key)!.policy.limits);
   const isRelayed = (): boolean => limited.every((key) => (relayedUntil.get(key) ?? 0) > clock.monotonic());
   if (isRelayed()) return limited.length > 0;
-  for (const { report, ageMs } of await storage.heartbeats.read(clock.now()) ?? []) {
+  for (const { report, ageMs } of await storage.queries(heartbeatQueries).read(clock.now()) ?? []) {
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
     const { receivers = [], lanes = [], receiverCount = 0 } = JSON.parse(report);
     // A heartbeat truncates a long list of receivers. The relay's lanes then show which ones it serves.

@@ -1,10 +1,11 @@
 import type { Core } from "../core.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
-import type { EndedRecord } from "../storage/contract/operations.ts";
+import { deliveryPageQueries, type EndedRecord } from "../storage/sql/queries/delivery_pages.ts";
 import { errorType, logger } from "../util/log.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { announcerOf } from "../announcing/announcer.ts";
 import { trackWrite } from "../util/background.ts";
+import { orphanQueries } from "./orphan_queries.ts";
 
 const log = logger(["relay"]);
 
@@ -90,15 +91,20 @@ export class OrphanReopener {
 
   /** Reopens each receiver's orphans in id order, which is the order of their keys. Stops when the outbox closes. */
   async reopen(receiverKeys: readonly string[]): Promise<void> {
-    const { storage: { operations }, clock, closing } = this.#core;
+    const { storage, clock, closing } = this.#core;
     for (const receiverKey of receiverKeys) {
       const countBefore = this.#count;
       let last: EndedRecord | undefined;
       do {
-        const page = await operations.ended({ status: "orphaned", receiverKey, after: last, limit: BATCH_ROWS });
+        const page = await storage.queries(deliveryPageQueries).ended({
+          status: "orphaned",
+          receiverKey,
+          after: last,
+          limit: BATCH_ROWS,
+        });
         // Without its event there is nothing to deliver.
         const ids = page.filter(({ eventName }) => eventName !== null).map(({ id }) => id);
-        const reopened = ids.length === 0 ? 0 : await operations.reopenOrphans(ids, clock.now());
+        const reopened = ids.length === 0 ? 0 : await storage.queries(orphanQueries).reopen(ids, clock.now());
         this.#count += reopened;
         if (reopened > 0) this.#core.wake();
         last = page[BATCH_ROWS - 1];

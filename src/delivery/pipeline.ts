@@ -157,7 +157,7 @@ export class DeliveryPipeline implements Disposable {
     this.breaker = new CircuitBreaker(core, admission, ambiguousFailures, recentDeliveries, onClaimable);
     const scheduler = this.#attemptScheduler(onClaimable);
     const cancellations = new CancellationCheck(
-      (fences) => storage.operations.claimStates(fences, within),
+      (fences) => storage.claimStates(fences, within),
       () => this.scheduler.unfinished,
     );
     const forRunner = { leases, cancellations, pauses, limiter, outage, openingOutage, scheduler, state: shared };

@@ -15,6 +15,7 @@ import type { TxScope } from "../firing/transaction.ts";
 import type { EventRecord } from "../storage/contract/records.ts";
 import { ROUTER_BATCH_SIZE, ROUTER_KEY } from "../storage/contract/routing.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
+import { routingQueries } from "./routing_queries.ts";
 
 /** Declares the router. */
 export function declareRouter(): Receiver {
@@ -59,7 +60,7 @@ async function store(scope: TxScope, routed: readonly Routed<Prepared>[]): Promi
   const { core: { storage, clock }, storageTx } = scope;
   const deliveries = routed.flatMap(({ deliveries }) => deliveries);
   const delayed = new Set(deliveries.filter(({ dueInMs }) => dueInMs !== null).map(({ eventId }) => eventId));
-  const firedAt = delayed.size > 0 ? await storage.routing.firedAt([...delayed], storageTx) : undefined;
+  const firedAt = delayed.size > 0 ? await storage.queries(routingQueries).firedAt([...delayed], storageTx) : undefined;
   const scheduled = deliveries.map((delivery) => {
     const from = firedAt?.get(delivery.eventId);
     return from === undefined ? delivery : { ...delivery, ...countedFrom(from, delivery) };

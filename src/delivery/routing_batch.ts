@@ -11,6 +11,7 @@ import { CANCEL_REQUEST_KEY, type CancelRequest, isRoutingKey } from "../storage
 import { byId } from "../storage/sql/claimed.ts";
 import { OutOfTurn } from "./executor/call_handler.ts";
 import type { DurableContext } from "./executor/context.ts";
+import { cancellationQueries } from "../storage/sql/queries/cancellation.ts";
 
 /** An event, and the deliveries that it is to get. Their delays do not count from the fire yet. */
 export interface Routed<Event extends Prepared> {
@@ -74,10 +75,16 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
 /** Cancels the deliveries that were asked for before they existed. Call it while the events are locked. */
 async function applyCancelRequests({ core, storageTx }: TxScope, eventIds: readonly string[]): Promise<void> {
   if (eventIds.length === 0) return;
-  const { routing, operations } = core.storage;
-  const requests = await routing.unsuccessful(eventIds, storageTx, CANCEL_REQUEST_KEY);
+  const requests = await core.storage.queries(cancellationQueries).unsuccessful(
+    eventIds,
+    storageTx,
+    CANCEL_REQUEST_KEY,
+  );
   if (requests.length === 0) return;
-  const unfinished = await routing.unsuccessful(requests.map(({ eventId }) => eventId), storageTx);
+  const unfinished = await core.storage.queries(cancellationQueries).unsuccessful(
+    requests.map(({ eventId }) => eventId),
+    storageTx,
+  );
   const pending = unfinished.filter(({ status, receiverKey }) => status === "pending" && !isRoutingKey(receiverKey));
   const byEvent = Map.groupBy(pending, ({ eventId }) => eventId);
   for (const [reason, ofReason] of Map.groupBy(requests, ({ lastError }) => lastError ?? "")) {
@@ -85,7 +92,9 @@ async function applyCancelRequests({ core, storageTx }: TxScope, eventIds: reado
       // An erased event has no pending deliveries, so its blanked request is never parsed.
       (byEvent.get(eventId) ?? []).filter((delivery) => matches(JSON.parse(json), delivery)).map(({ id }) => id)
     );
-    if (ids.length > 0) await operations.cancel([...new Set(ids)], reason, core.clock.now(), storageTx);
+    if (ids.length > 0) {
+      await core.storage.queries(cancellationQueries).cancel([...new Set(ids)], reason, core.clock.now(), storageTx);
+    }
   }
 }
 

@@ -176,7 +176,7 @@ export class CommitWatcher {
   /** Finds the events of ended transactions, and those among them that were committed, if that matters. */
   async #findDecided(): Promise<{ decided: readonly Watched[]; committed: readonly Watched[] }> {
     const all = [...new Set([...this.#pending].map(({ firedIn }) => unwrapped(firedIn)))];
-    const ended = await this.#core.storage.operations.endedTransactions(all);
+    const ended = await this.#core.storage.endedTransactions(all);
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
     const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(unwrapped(firedIn))));

@@ -34,7 +34,7 @@ const verdicts = new WeakMap<Core, Map<string, Verdict>>();
  */
 export async function findOtherDatabase(core: Core, joined: StorageTransaction): Promise<TypeError | undefined> {
   // The transaction may have failed or ended, which its own statements report.
-  const id = await core.storage.operations.databaseId(unwrapped(joined)).catch(() => undefined);
+  const id = await core.storage.databaseId(unwrapped(joined)).catch(() => undefined);
   if (id === undefined) return undefined;
   const verdict = verdictOn(core, id);
   if (verdict.isOwn) return undefined;
@@ -55,7 +55,7 @@ function verdictOn(core: Core, id: string): Verdict {
 
 function compare(core: Core, theirs: string, verdict: Verdict): Promise<unknown> {
   const answered = withOutboxName(core.name, () =>
-    core.storage.operations.databaseId().then((ours) => {
+    core.storage.databaseId().then((ours) => {
       // A proxy may send the outbox's reads to a replica, which cannot say what its primary's id is.
       verdict.isOwn = ours === undefined || ours === theirs;
       if (verdict.isOwn || !verdict.wasLetThrough) return;

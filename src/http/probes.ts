@@ -2,7 +2,7 @@ import type { Core } from "../core.ts";
 import { DatabaseUnreachable, MigrationsDiffer, MigrationsMissing } from "../errors.ts";
 import type { BrokerOutage } from "../util/liveness.ts";
 import { errorType } from "../util/log.ts";
-import type { MissingPrivilege } from "../storage/contract/operations.ts";
+import type { MissingPrivilege } from "../storage/contract/access.ts";
 import type { Migration } from "../storage/contract/storage.ts";
 import { type CachedQuery, QueryTimeout } from "./cached_query.ts";
 

@@ -7,6 +7,7 @@ import { errorType, logger } from "../util/log.ts";
 import { sharedTimers } from "../util/shared_timer.ts";
 import { storesTestData } from "../util/test_mode.ts";
 import { completesWithin } from "../util/timeout.ts";
+import { heartbeatQueries } from "../storage/sql/queries/heartbeats.ts";
 
 const log = logger(["relay"]);
 
@@ -64,7 +65,12 @@ export class Heartbeat implements AsyncDisposable {
       const report = JSON.stringify({ ...await this.#report(), databaseError, isOfTest: storesTestData() || undefined })
         .replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
       if (this.#stop.signal.aborted || clock.monotonic() - this.#rejectedAt < REJECTED_RETRY_MS) return;
-      const writing = this.#writing = storage.heartbeats.write(this.#worker, report, KEEP_MS, clock.now());
+      const writing = this.#writing = storage.queries(heartbeatQueries).write(
+        this.#worker,
+        report,
+        KEEP_MS,
+        clock.now(),
+      );
       // This may be the only write of an idle worker, and so its only sign of a missing standby.
       if (!await completesWithin(writing, SLOW_COMMIT_MS, sharedTimers)) void storage.standby.isWaiting();
       await writing;
@@ -84,7 +90,7 @@ export class Heartbeat implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort();
-    const removing = this.#writing?.finally(() => this.#source.storage.heartbeats.remove(this.#worker));
+    const removing = this.#writing?.finally(() => this.#source.storage.queries(heartbeatQueries).remove(this.#worker));
     if (removing) await completesWithin(removing.catch(() => {}), REMOVE_TIMEOUT_MS);
   }
 }

@@ -1,7 +1,8 @@
 import type { Core } from "../core.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
-import { ALL_EVENTS } from "../storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../storage/sql/fragments.ts";
 import type { UpkeepTask } from "./upkeep.ts";
+import { eventLogQueries } from "../storage/sql/queries/event_log.ts";
 
 /** How many full runs follow any activity. The second finds rows that were uncommitted or locked during the first. */
 const FULL_RUNS = 2;
@@ -34,7 +35,6 @@ export function idleAware(core: Core, run: (isIdle: boolean, signal: AbortSignal
 
 /** Identifies the newest event and this process's latest settlement. */
 async function latestActivity(core: Core): Promise<string> {
-  const { eventLog } = core.storage.operations;
-  const [newest] = await eventLog.headers({ ...ALL_EVENTS, order: "desc" }, {}, 1);
+  const [newest] = await core.storage.queries(eventLogQueries).headers({ ...ALL_EVENTS, order: "desc" }, {}, 1);
   return `${newest?.id} ${deliveryStateOf(core).settledAttempts}`;
 }

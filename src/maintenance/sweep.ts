@@ -3,9 +3,9 @@
  * wait behind a delivery whose event is gone, and finishes incomplete erasures. `RemovedEventSweeper` does the work.
  */
 import type { Core } from "../core.ts";
-import { CleanupPlan, ERASURE_STEPS } from "../operations/remove/cleanup_plan.ts";
-import type { ErasureHost } from "../operations/remove/erasure_run.ts";
-import { RemovedEventSweeper } from "../operations/remove/removed_events.ts";
+import { CleanupPlan, ERASURE_STEPS } from "../operations/prune/cleanup_plan.ts";
+import type { ErasureHost } from "../operations/erase/erasure_run.ts";
+import { RemovedEventSweeper } from "../operations/prune/removed_events.ts";
 import { stateOf } from "../util/resettable_state.ts";
 
 const createSweeper = (host: ErasureHost): RemovedEventSweeper => new RemovedEventSweeper(host);

@@ -2,10 +2,10 @@
 import type { Core } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingPrivileges } from "../operations/monitor/privileges.ts";
-import { CleanupPlan, EXPIRY_STEPS } from "../operations/remove/cleanup_plan.ts";
-import { prune } from "../operations/remove/prune.ts";
-import { PruneCursors, RECHECKED_PAGES } from "../operations/remove/prune_cursors.ts";
-import { readPrunePolicy } from "../operations/remove/prune_policy.ts";
+import { CleanupPlan, EXPIRY_STEPS } from "../operations/prune/cleanup_plan.ts";
+import { prune } from "../operations/prune/prune.ts";
+import { PruneCursors, RECHECKED_PAGES } from "../operations/prune/prune_cursors.ts";
+import { readPrunePolicy } from "../operations/prune/prune_policy.ts";
 import { errorType, logger } from "../util/log.ts";
 import { idleAware } from "./idle_aware.ts";
 import { checkpointSuccesses } from "../delivery/completer/last_successes.ts";

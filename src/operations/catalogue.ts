@@ -9,6 +9,7 @@ import { compareStrings } from "../util/compare.ts";
 import { escapeEachLine } from "../util/escape.ts";
 import { dateOf } from "../util/instant.ts";
 import { rejectUnknownOptions, show } from "../util/validation.ts";
+import { monitorQueries } from "./monitor/queries.ts";
 
 /** Markdown for reading, JSON for comparison, or AsyncAPI 3.0 for tools. */
 export type CatalogueFormat = "markdown" | "json" | "asyncapi";
@@ -153,7 +154,7 @@ export async function consumersSeen(outbox: Outbox, options: ConsumersSeenOption
   rejectUnknownOptions(options, ["signal"], "list consumers");
   const { storage } = coreOf(outbox, "list consumers");
   options.signal?.throwIfAborted();
-  const seen = await storage.inbox.seen();
+  const seen = await storage.queries(monitorQueries).seenConsumers();
   return seen
     .map(({ consumer, topic, version, lastSeen }) => ({ topic, version, consumer, lastSeen: dateOf(lastSeen) }))
     .toSorted((a, b) =>

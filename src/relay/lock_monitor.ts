@@ -1,7 +1,8 @@
 import type { Core } from "../core.ts";
 import { describeLocks, LOCK_HINT } from "../operations/inspect/table_locks.ts";
-import { CONSUMER_TABLES } from "../storage/contract/waits.ts";
+import { CONSUMER_TABLES } from "../storage/contract/inbox.ts";
 import { errorType, logger } from "../util/log.ts";
+import { checkQueries } from "../operations/checks/queries.ts";
 
 const log = logger(["relay"]);
 
@@ -37,7 +38,7 @@ export class LockMonitor {
   }
 
   async #look(): Promise<void> {
-    const locks = (await this.#core.storage.operations.tableLocks())
+    const locks = (await this.#core.storage.queries(checkQueries).tableLocks())
       .filter(({ table }) => !CONSUMER_TABLES.includes(table));
     const isLocked = locks.length > 0;
     this.#lookedAt = this.#core.clock.monotonic();

@@ -25,6 +25,8 @@ import { warnOnce } from "../util/once.ts";
 import { LockMonitor } from "./lock_monitor.ts";
 import { TaskMonitor } from "./task_monitor.ts";
 import { UNLISTED_CHECK_MS, warnOfUnlistedReceivers } from "./unlisted_receivers.ts";
+import { monitorQueries } from "../operations/monitor/queries.ts";
+import { successQueries } from "../storage/sql/queries/successes.ts";
 
 const log = logger(["relay"]);
 
@@ -275,9 +277,10 @@ export class StallMonitor {
   async #isServedElsewhere({ receiverKey: key, isQueued }: OldestDelivery, watch: Watch): Promise<boolean> {
     const { storage, clock, registry } = this.#core;
     if (isQueued || !registry.orderedKeys.includes(key)) return false;
-    if ((await storage.backlog.claimed([key], clock.now())).get(key)) return true;
+    if ((await storage.queries(monitorQueries).claimed([key], clock.now())).get(key)) return true;
     const previous = watch.lastSuccess;
-    watch.lastSuccess = (await storage.operations.lastSuccesses([key], clock.now())).successes[0]?.succeededAt;
+    watch.lastSuccess = (await storage.queries(successQueries).lastSuccesses([key], clock.now())).successes[0]
+      ?.succeededAt;
     return watch.lastSuccess !== previous;
   }
 

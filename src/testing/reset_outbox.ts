@@ -7,6 +7,7 @@ import { isUnderTestRunner } from "../util/test_mode.ts";
 import { untilAborted } from "../util/timeout.ts";
 import { rejectUnknownOptions, requireFlag } from "../util/validation.ts";
 import { findOtherUse, recordTestUse } from "./test_tables.ts";
+import { testQueries } from "./queries.ts";
 
 const WHAT = "reset the outbox";
 
@@ -72,7 +73,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
   const pending = await core.storage.pendingMigrations();
   if (pending.length > 0) throw new MigrationsMissing(core.storage, pending);
   if (!allowOutsideTests) await requireTestTables(core);
-  await core.storage.operations.deleteAllRows();
+  await core.storage.queries(testQueries).deleteAllRows();
   await recordTestUse(core);
   resetState(core);
   resetState(core.storage);

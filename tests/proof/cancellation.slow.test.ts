@@ -11,6 +11,7 @@ import { type StartedProcess, startRelayProcess } from "../support/processes.ts"
 import { waitFor } from "../support/wait_for.ts";
 import { CONCURRENCY, outbox as bind, Reminded } from "./cancellation_app.ts";
 import { backendOf } from "../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../src/operations/monitor/queries.ts";
 
 const reminders = (from: number, count: number) => Array.from({ length: count }, (_, n) => Reminded({ n: from + n }));
 
@@ -39,7 +40,7 @@ describe("a cancellation across relay processes", () => {
       for (const _ of [1, 2]) {
         relays.push(stack.use(await startRelayProcess({ args, env: { DATABASE_URL: url, PROOF_GATE: gate } })));
       }
-      const hasDrained = async () => (await backendOf(storage).health()).owed === 0;
+      const hasDrained = async () => (await backendOf(storage).queries(monitorQueries).health()).owed === 0;
       await outbox.transaction((tx) => fireAll(tx, reminders(-200, 200)));
       await waitFor(hasDrained, { what: "the quick deliveries" });
 

@@ -4,6 +4,7 @@ import type { DeliveryRecord, ReceiverHealthRecord } from "../../src/storage/con
 import type { Backend } from "../../src/storage/contract/backend.ts";
 import type { Model, ModelRow } from "./model.ts";
 import { GRACE_MS, RECEIVERS } from "./steps.ts";
+import { monitorQueries } from "../../src/operations/monitor/queries.ts";
 
 /** A delivery that the model expects and whose id only the storage knows. */
 export interface Awaited extends Pick<ModelRow, "eventId" | "receiver" | "maxAttempts" | "dueAt"> {
@@ -57,7 +58,7 @@ export async function compareQueries(storage: Backend, model: Model, now: Instan
     model.unlistedReceivers([], GRACE_MS, now),
     "unlisted receivers",
   );
-  const { receivers } = await storage.health(now);
+  const { receivers } = await storage.queries(monitorQueries).health(now);
   const byKey = (rows: readonly ReceiverHealthRecord[]) =>
     [...rows].sort((a, b) => a.receiverKey < b.receiverKey ? -1 : 1).map((row) => JSON.stringify(row, plainly));
   assert.deepEqual(byKey(receivers), byKey(RECEIVERS.map((key) => healthOf(model, key, now)).filter(isWorthTelling)));

@@ -9,6 +9,7 @@ import { applicationStorage } from "../support/application_storage.ts";
 import { waitFor } from "../support/wait_for.ts";
 import { Happened, ledgerOf, outbox as bind, owedOn } from "./app.ts";
 import { backendOf } from "../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../src/operations/monitor/queries.ts";
 
 const MOST_OWED = 60;
 const storage = backendOf(
@@ -25,7 +26,7 @@ console.log("ready");
 const undone = new Error("undone");
 // Errors do not matter here: the checker verifies that each change and its event committed together.
 const ignore = () => {};
-const isLittle = () => storage.health().then((health) => health.owed < MOST_OWED, () => false);
+const isLittle = () => storage.queries(monitorQueries).health().then((health) => health.owed < MOST_OWED, () => false);
 for (let n = process.pid * 1_000;; n++) {
   if (n % 10 === 0) {
     await waitFor(isLittle, { what: "the backlog to shrink" });

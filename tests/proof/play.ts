@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import type { Core } from "../../src/core.ts";
 import type { Instant } from "../../src/util/instant.ts";
-import { CleanupPlan, EXPIRY_STEPS } from "../../src/operations/remove/cleanup_plan.ts";
-import { prune } from "../../src/operations/remove/prune.ts";
-import { scanAll } from "../../src/operations/remove/prune_cursors.ts";
-import type { PrunePolicy } from "../../src/operations/remove/prune_policy.ts";
+import { CleanupPlan, EXPIRY_STEPS } from "../../src/operations/prune/cleanup_plan.ts";
+import { prune } from "../../src/operations/prune/prune.ts";
+import { scanAll } from "../../src/operations/prune/prune_cursors.ts";
+import type { PrunePolicy } from "../../src/operations/prune/prune_policy.ts";
 import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 import type { ClaimedDelivery } from "../../src/storage/contract/records.ts";
 import type { Fence, Settlement } from "../../src/storage/contract/settlement.ts";
@@ -14,6 +14,10 @@ import { aDelivery, after, anEvent } from "../suite/storage/samples.ts";
 import { type Awaited, compareQueries, compareRows } from "./compare.ts";
 import { Model, type ModelEvent, type ModelRow } from "./model.ts";
 import { type End, type FiredStep, GRACE_MS, LEASE_MS, RECEIVERS, RETENTION_MS, type Step } from "./steps.ts";
+import { cancelQueries } from "../../src/operations/cancel/queries.ts";
+import { replayQueries } from "../../src/operations/replay/queries.ts";
+import { requeueQueries } from "../../src/operations/requeue/queries.ts";
+import { cancellationQueries } from "../../src/storage/sql/queries/cancellation.ts";
 
 type Of<Name extends Step["do"]> = Extract<Step, { do: Name }>;
 
@@ -310,8 +314,8 @@ export class Play {
     if (events.length === 0) return;
     const { id } = events[event % events.length]!;
     const deliveries = to.map((receiverKey) => aDelivery({ id }, { receiverKey, maxAttempts: 3 }));
-    await backendOf(this.#storage).operations.pruneCancellations();
-    const answer = await this.#storage.reopen([{ eventId: id, deliveries }], this.#now);
+    await backendOf(this.#storage).queries(cancelQueries).pruneCancellations();
+    const answer = await this.#storage.queries(replayQueries).reopen([{ eventId: id, deliveries }], this.#now);
     const rows = [...this.#model.rows.values()].filter(({ eventId }) => eventId === id);
     const ended = rows.filter((row) => to.includes(row.receiver) && !this.#model.isOwed(row));
     const missing = to.filter((key) => !rows.some(({ receiver }) => receiver === key));
@@ -327,7 +331,7 @@ export class Play {
     // Prefer dead rows, which are rare.
     const isDead = ({ status }: ModelRow) => status === "dead";
     const chosen = pick([...all.filter(isDead), ...all.filter((row) => !isDead(row))], rows);
-    const count = await this.#storage.operations.requeue(chosen.map(({ id }) => `${id}`), this.#now);
+    const count = await this.#storage.queries(requeueQueries).requeue(chosen.map(({ id }) => `${id}`), this.#now);
     const dead = chosen.filter(isDead);
     assert.equal(count, dead.length, "requeued");
     this.#reach("requeued", count);
@@ -336,7 +340,7 @@ export class Play {
 
   async #cancel({ rows }: Of<"cancel">): Promise<void> {
     const ids = this.#rows(rows).map(({ id }) => id);
-    const cancelled = await this.#storage.operations.cancel(ids.map(String), "no longer", this.#now);
+    const cancelled = await this.#storage.queries(cancellationQueries).cancel(ids.map(String), "no longer", this.#now);
     const expected = this.#model.cancel(ids, "no longer", this.#now);
     assert.deepEqual(cancelled.map(Number).sort(), expected.map(Number).sort(), "cancelled");
     this.#reach("cancelled", cancelled.length);

@@ -13,6 +13,7 @@ import { directSqlIn } from "./ledger.ts";
 import { openMysqlStormDatabase } from "./mysql_storm_database.ts";
 import { Random } from "./random.ts";
 import { openStormDatabase } from "./storm_database.ts";
+import { monitorQueries } from "../../src/operations/monitor/queries.ts";
 
 /** Options of {@linkcode storm}. */
 export interface StormOptions {
@@ -190,7 +191,7 @@ export async function storm(kind: BackendName, { seed, faults, isOnPg, onFault }
   firer.process.kill("SIGKILL");
   await firer.process.exited;
   const nothingOwed = async () => {
-    const { owed, scheduled } = await storage.health();
+    const { owed, scheduled } = await storage.queries(monitorQueries).health();
     return owed + scheduled === 0;
   };
   // Ignore a timeout: the checker reports what is still owed.

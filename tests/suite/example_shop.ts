@@ -7,6 +7,7 @@ import { createOutbox, event, fire, receiver, type Storage } from "../../mod.ts"
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { commandHost } from "../support/cli/command.ts";
 import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
+import { checkQueries } from "../../src/operations/checks/queries.ts";
 
 /** An empty database. */
 export interface ShopDatabase extends AsyncDisposable {
@@ -77,7 +78,7 @@ export function exampleShopCases(open: () => Promise<ShopDatabase>): void {
     await FOREIGN[found]!(database, storage);
     const state = async () => [
       await backendOf(storage).findDeliveries({}),
-      (await backendOf(storage).operations.inspect()).announced,
+      (await backendOf(storage).queries(checkQueries).inspect()).announced,
     ];
     const before = await state();
     for (const args of commands) {

@@ -1,6 +1,6 @@
 /** Lists the SQL of a backend's whole set of statements, for tests whose subject is every statement. */
 import assert from "node:assert/strict";
-import { ERASURE_STEPS, EXPIRY_STEPS } from "../../src/operations/remove/cleanup_plan.ts";
+import { ERASURE_STEPS, EXPIRY_STEPS } from "../../src/operations/prune/cleanup_plan.ts";
 
 /**
  * The builders that take something other than sizes, with a value for each of their variants. A builder gets that value

@@ -1,7 +1,7 @@
 import { object } from "@optique/core/constructs";
 import { message, text } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { cancelDeliveries } from "../../operations/recover/cancel.ts";
+import { cancelDeliveries } from "../../operations/cancel/cancel.ts";
 import {
   appArgument,
   dryRunOption,

@@ -4,7 +4,7 @@ import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { choice } from "@optique/core/valueparser";
-import { dismissDeliveries } from "../../operations/recover/dismiss.ts";
+import { dismissDeliveries } from "../../operations/requeue/dismiss.ts";
 import { changeDeliveries } from "../bulk_change.ts";
 import { bulkOptions, isUnfiltered, reasonOption, selectionOf } from "../bulk_options.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";

@@ -11,10 +11,10 @@ import {
   discardMessages,
   replayMessages,
   type ReplayMessagesOptions,
-} from "../../operations/recover/dead_messages.ts";
+} from "../../operations/messages/dead_messages.ts";
 import { unknownMessageIds } from "../../operations/inspect/lookups.ts";
-import { type Gap, reconcileMessages } from "../../operations/recover/reconcile.ts";
-import { type BlockingMessage, unblockMessages } from "../../operations/recover/unblock_messages.ts";
+import { type Gap, reconcileMessages } from "../../operations/messages/reconcile.ts";
+import { type BlockingMessage, unblockMessages } from "../../operations/messages/unblock_messages.ts";
 import { DEAD_REASONS } from "../../storage/contract/inbox.ts";
 import {
   appArgument,

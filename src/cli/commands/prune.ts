@@ -2,7 +2,7 @@ import { object } from "@optique/core/constructs";
 import { message, optionName } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
 import { coreOf } from "../../core.ts";
-import { type Pruned, pruneEvents } from "../../operations/remove/prune.ts";
+import { type Pruned, pruneEvents } from "../../operations/prune/prune.ts";
 import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";

@@ -11,9 +11,9 @@ import {
   replayEvents,
   type ReplayEventsOptions,
   type ReplayPreview,
-} from "../../operations/recover/replay.ts";
-import { previewReplayDeliveries, replayDeliveries } from "../../operations/recover/replay_deliveries.ts";
-import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/recover/skipped.ts";
+} from "../../operations/replay/replay.ts";
+import { previewReplayDeliveries, replayDeliveries } from "../../operations/replay/replay_deliveries.ts";
+import { ineligibleDeliveries, type Skipped, withRemainder } from "../../operations/shared/skipped.ts";
 import {
   appArgument,
   dryRunOption,

@@ -1,7 +1,7 @@
 import { object } from "@optique/core/constructs";
 import { message, optionName } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { requeueDead } from "../../operations/recover/requeue.ts";
+import { requeueDead } from "../../operations/requeue/requeue.ts";
 import { bulkOptions, isUnfiltered, selectionOf } from "../bulk_options.ts";
 import { changeDeliveries } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";

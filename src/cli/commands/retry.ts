@@ -4,7 +4,7 @@ import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { coreOf, type Outbox } from "../../core.ts";
 import { activePauses, affects, describePause, resumeCommandFor } from "../../operations/pause.ts";
-import { retryNow, type RetryNowOptions } from "../../operations/recover/retry.ts";
+import { retryNow, type RetryNowOptions } from "../../operations/requeue/retry.ts";
 import { bulkOptions, isUnfiltered, selectionOf } from "../bulk_options.ts";
 import { changeDeliveries } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, withApp } from "../command.ts";

@@ -4,7 +4,7 @@ import { optional } from "@optique/core/modifiers";
 import type { InferValue } from "@optique/core/parser";
 import { argument } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
-import { type Unblocked, unblockKey, type UnblockKeyOptions } from "../../operations/recover/unblock.ts";
+import { type Unblocked, unblockKey, type UnblockKeyOptions } from "../../operations/requeue/unblock.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { pluralize, printNotice } from "../output.ts";

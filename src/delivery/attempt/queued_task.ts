@@ -12,13 +12,14 @@
 import type { Core } from "../../core.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import type { Renewal } from "../../storage/contract/backend.ts";
-import type { QueuedTask } from "../../storage/contract/waits.ts";
+import { type QueuedTask, taskQueries } from "./task_queries.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { stateOf } from "../../util/resettable_state.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import { leaseOf } from "./attempt.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 const log = logger(["delivery"]);
 
@@ -66,7 +67,7 @@ export async function recordQueuePosition(core: Core, receiverKey: string, enque
   if (last && Math.max(at - last.at, msBetween(last.enqueuedAt, enqueuedAt)) < intervalMs) return;
   recorded.set(receiverKey, { enqueuedAt, at });
   const position = { kind: POSITION, name: receiverKey, definition: JSON.stringify({ enqueuedAt: `${enqueuedAt}` }) };
-  await storage.applications.declare(identity.app, [position], clock.now()).catch((error) =>
+  await storage.queries(applicationQueries).declare(identity.app, [position], clock.now()).catch((error) =>
     warnOnce(core, POSITION, receiverKey, () =>
       log.warn(
         "could not record the position of receiver {receiver} in its task queue ({error}); until a worker can write " +
@@ -78,7 +79,7 @@ export async function recordQueuePosition(core: Core, receiverKey: string, enque
 
 async function readQueuePosition({ storage }: Core, receiverKey: string): Promise<QueuePosition | undefined> {
   // Workers may differ in their `app`.
-  const [latest] = (await storage.applications.declarations("relay"))
+  const [latest] = (await storage.queries(applicationQueries).declarations("relay"))
     .filter(({ kind, name }) => kind === POSITION && name === receiverKey)
     .sort((a, b) => Number(b.lastSeen - a.lastSeen));
   return latest && { enqueuedAt: BigInt(JSON.parse(latest.definition).enqueuedAt), takenAt: latest.lastSeen };
@@ -109,7 +110,7 @@ export class QueuedTaskLeases {
   }
 
   async #takeTurns(keys: readonly string[], at: number): Promise<void> {
-    const now = this.#now() ?? await this.#core.storage.waits.clock();
+    const now = this.#now() ?? await this.#core.storage.queries(taskQueries).clock();
     for (const key of keys) {
       const leaseMs = leaseOf(this.#core, this.#core.registry.receivers.get(key));
       await this.#extend(key, leaseMs, now);
@@ -121,7 +122,7 @@ export class QueuedTaskLeases {
     const { storage } = this.#core;
     // Two turns ahead, so that no lease ends between turns.
     const endingBy = now + BigInt(Math.ceil(2 * leaseMs / TURNS_PER_LEASE)) * 1000n;
-    let tasks = await storage.waits.queuedTasks(key, { endingBy, limit: PAGE_SIZE });
+    let tasks = await storage.queries(taskQueries).queuedTasks(key, { endingBy, limit: PAGE_SIZE });
     if (tasks.length === 0) return;
     const position = await readQueuePosition(this.#core, key);
     const probeId = await this.#probeId(key, now);
@@ -132,13 +133,13 @@ export class QueuedTaskLeases {
     while (true) {
       await storage.renew(tasks.flatMap(renewalOf), this.#now());
       if (tasks.length < PAGE_SIZE) return;
-      tasks = await storage.waits.queuedTasks(key, { endingBy, limit: PAGE_SIZE, after: tasks.at(-1)! });
+      tasks = await storage.queries(taskQueries).queuedTasks(key, { endingBy, limit: PAGE_SIZE, after: tasks.at(-1)! });
     }
   }
 
   /** The oldest queued delivery that can be enqueued again. Every relay chooses the same one. */
   async #probeId(key: string, now: Instant): Promise<string | undefined> {
-    const oldest = await this.#core.storage.waits.oldestTaskOfEachTarget(key);
+    const oldest = await this.#core.storage.queries(taskQueries).oldestTaskOfEachTarget(key);
     return oldest.find(({ target }) => this.#pauses.remainingMs(key, now, target) === 0)?.id;
   }
 }

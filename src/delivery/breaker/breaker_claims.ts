@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { Destination, StoredOutcome } from "../../storage/contract/destinations.ts";
+import { breakerQueries, type Destination, type StoredOutcome } from "./queries.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -64,7 +64,7 @@ export class BreakerClaims {
   async #claimNewest(claimed: readonly ClaimedDelivery[]): Promise<ClaimedDelivery | undefined> {
     const { now, within, claimById } = this.#options;
     const destination = claimed[0]!;
-    for (const id of await this.#core.storage.destinations.newestDue(destination, now(), within)) {
+    for (const id of await this.#core.storage.queries(breakerQueries).newestDue(destination, now(), within)) {
       const row = claimed.find(({ fence }) => fence.id === id) ?? (await claimById(destination.receiverKey, id))[0];
       if (row) return row;
     }
@@ -88,10 +88,11 @@ export class BreakerClaims {
 
   /** Counts the failures first, because the search for successes is slow, and every receiver's claims wait for it. */
   async #readOutcomes(destination: Destination): Promise<StoredOutcome[]> {
-    const { destinations } = this.#core.storage;
     const { within } = this.#options;
-    if (await destinations.countFailing(destination, MIN_FAILING, within) < MIN_FAILING) return [];
-    return await destinations.newestOutcomes(destination, WINDOW, within);
+    if (await this.#core.storage.queries(breakerQueries).countFailing(destination, MIN_FAILING, within) < MIN_FAILING) {
+      return [];
+    }
+    return await this.#core.storage.queries(breakerQueries).newestOutcomes(destination, WINDOW, within);
   }
 }
 

@@ -5,6 +5,7 @@ import { errorType, logger } from "../../util/log.ts";
 import { Cooldown } from "../../util/cooldown.ts";
 import type { Suspensions } from "./suspensions.ts";
 import { MAX_TARGETS } from "./destination.ts";
+import { deliveryPageQueries } from "../../storage/sql/queries/delivery_pages.ts";
 
 const log = logger(["delivery"]);
 
@@ -63,11 +64,17 @@ export class DeferralWatcher {
     for (const unchecked = [...this.#deferrals]; unchecked.length > 0;) {
       const batch = unchecked.splice(0, IDS_PER_QUERY);
       const filter = { deliveryIds: batch.map(([id]) => id), includeScheduled: true, limit: batch.length };
-      const waiting = new Set((await storage.operations.retryable(filter, clock.now())).map(({ id }) => id));
+      const waiting = new Set(
+        (await storage.queries(deliveryPageQueries).retryable(filter, clock.now())).map(({ id }) => id),
+      );
       const stopped = batch.filter(([id]) => !waiting.has(id));
       if (stopped.length === 0) continue;
       const deliveryIds = stopped.map(([id]) => id);
-      const cancelled = await storage.operations.ended({ status: "cancelled", deliveryIds, limit: stopped.length });
+      const cancelled = await storage.queries(deliveryPageQueries).ended({
+        status: "cancelled",
+        deliveryIds,
+        limit: stopped.length,
+      });
       for (const [id, deferral] of stopped) {
         // The delivery may have been deferred again during the queries.
         if (isOver(deferral) || this.#deferrals.get(id) !== deferral) continue;

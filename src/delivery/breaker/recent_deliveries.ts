@@ -1,4 +1,4 @@
-import type { StoredOutcome } from "../../storage/contract/destinations.ts";
+import type { StoredOutcome } from "./queries.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { setBounded } from "../../util/bounded_map.ts";
 import { destinationOf, isFirstTry, MAX_TARGETS } from "./destination.ts";

@@ -7,6 +7,8 @@ import { errorType, logger } from "../../util/log.ts";
 import { stateOf } from "../../util/resettable_state.ts";
 import { deletesSuccessesOf } from "../../announcing/declarations.ts";
 import { trackWrite } from "../../util/background.ts";
+import { successQueries } from "../../storage/sql/queries/successes.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 const log = logger(["operations"]);
 /** Minimum interval between `recordSuccess`'s writes per receiver, and so their maximum staleness. */
@@ -33,15 +35,17 @@ export function recordSuccess(core: Core, receiverKey: string): void {
 }
 
 async function writeSuccess({ storage, clock, registry, identity }: Core, receiverKey: string): Promise<void> {
-  await storage.operations.rememberSuccess(receiverKey, clock.now());
+  await storage.queries(successQueries).rememberSuccess(receiverKey, clock.now());
   if (registry.receivers.get(receiverKey)?.policy.site !== "task") return;
   // A task worker declares nothing else, and its successes must not be taken for missed events.
-  await storage.applications.declare(identity.app, [deletesSuccessesOf(receiverKey)], clock.now()).catch(logFailure);
+  await storage.queries(applicationQueries).declare(identity.app, [deletesSuccessesOf(receiverKey)], clock.now()).catch(
+    logFailure,
+  );
 }
 
 /** Saves the last successes that the delivery rows show. If that fails, the next query just reads more rows. */
 export async function checkpointSuccesses({ storage, clock }: Core): Promise<void> {
-  await storage.operations.rememberSuccesses(clock.now()).catch(logFailure);
+  await storage.queries(successQueries).rememberSuccesses(clock.now()).catch(logFailure);
 }
 
 function logFailure(error: unknown): void {

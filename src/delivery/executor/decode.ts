@@ -16,6 +16,7 @@ import { waitingSince } from "../../storage/sql/claimed.ts";
 import { logger } from "../../util/log.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { decodeForIntake } from "./decode_intake.ts";
+import { attemptHistoryQueries } from "../../storage/sql/queries/attempt_history.ts";
 
 const log = logger(["delivery"]);
 
@@ -97,7 +98,7 @@ async function markUndecoded(
     Number(claimedNow - availableAt) / 1000 > maxGapMs(core.settings.orphanAfterMs);
   if (isFirstTry(delivery) || wasHeldUp) return attempt.end({ kind: "undecodable", error });
   const waitedMs = await rejectedForMs(
-    async () => (await core.storage.operations.failuresOfEvent(event.id, fence.id)).get(fence.id),
+    async () => (await core.storage.queries(attemptHistoryQueries).ofEvent(event.id, fence.id)).get(fence.id),
     Number(claimedNow / 1000n),
     Number(claimedNow - waitingSince(delivery)) / 1000,
   );
@@ -113,7 +114,7 @@ async function withinTimeout(attempt: Attempt, decoding: Promise<void>): Promise
 
 // An event that row-level security may be hiding is not known to be deleted, so its delivery waits.
 async function markMissingEvent(core: Core, attempt: Attempt, skew: VersionSkew): Promise<void> {
-  const mayExist = await core.storage.operations.erasure.mayHideEvents().catch(() => true);
+  const mayExist = await core.storage.mayHideEvents().catch(() => true);
   // The query may already have timed out.
   if (attempt.outcome) return;
   if (mayExist) attempt.end({ kind: "undeclaredEvent", firstSeenAgoMs: skew.observe(attempt.delivery) });

@@ -9,6 +9,7 @@ import { isRoutingKey } from "../../storage/contract/routing.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 const log = logger(["relay"]);
 
@@ -41,9 +42,10 @@ export async function readForeignReceivers(
   route: "relay" | "background",
   within?: StorageTransaction,
 ): Promise<Map<string, string>> {
-  const { applications } = core.storage;
-  const announcements = await applications.lastAnnouncements(route, within);
-  const declarations = core.identity.app === DEFAULT_APP ? await applications.declarations(route, within) : [];
+  const announcements = await core.storage.queries(applicationQueries).lastAnnouncements(route, within);
+  const declarations = core.identity.app === DEFAULT_APP
+    ? await core.storage.queries(applicationQueries).declarations(route, within)
+    : [];
   return ownersOfForeignReceivers(core, announcements, declarations);
 }
 

@@ -8,7 +8,7 @@ import type { Core } from "../../core.ts";
 import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
 import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../../storage/contract/intake.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
-import type { UnroutedSearch } from "../../storage/contract/routing.ts";
+import { routingQueries, type UnroutedSearch } from "../routing_queries.ts";
 
 /** Options of {@linkcode withKeylessInOrder}. */
 export interface KeylessClaimOptions extends Pick<UnroutedSearch, "now" | "within"> {
@@ -34,7 +34,7 @@ export async function withKeylessInOrder(
   const search = { eventNames, ignoreBackoff: false, now, within };
   const ids: string[] = [];
   try {
-    const oldest = await storage.routing.keylessFromSql(search, Math.min(held.size, INTAKE_BATCH_SIZE));
+    const oldest = await storage.queries(routingQueries).keylessFromSql(search, Math.min(held.size, INTAKE_BATCH_SIZE));
     for (const { id, isClaimable } of oldest) {
       if (!isClaimable && !held.has(id)) break;
       ids.push(id);

@@ -1,13 +1,8 @@
 import type { Core } from "../../core.ts";
 import { listedEventNames } from "../../storage/contract/applications.ts";
 import type { IntakeDelivery } from "../../storage/contract/intake.ts";
-import {
-  ROUTER,
-  ROUTER_BATCH_SIZE,
-  ROUTER_KEY,
-  type UnroutedDelivery,
-  type UnroutedSearch,
-} from "../../storage/contract/routing.ts";
+import { ROUTER, ROUTER_BATCH_SIZE, ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { routingQueries, type UnroutedDelivery, type UnroutedSearch } from "../routing_queries.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { byId } from "../../storage/sql/claimed.ts";
@@ -16,6 +11,7 @@ import type { Instant } from "../../util/instant.ts";
 import { leaseOf } from "../attempt/attempt.ts";
 import type { PauseCache } from "../pauses/pause_cache.ts";
 import { END_OF_TIME, SWEEP_WINDOW } from "./target_finder.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 /** How long the stored listings are used before they are read again. */
 const LISTINGS_MAX_AGE_MS = 5_000;
@@ -104,7 +100,7 @@ export class RoutingClaims {
     const search: UnroutedSearch = { eventNames: await this.#waitingEventNames(), ignoreBackoff, within, now: now() };
     const heldKeys: string[] = [];
     while (true) {
-      const claimable = await this.#core.storage.routing.claimable(search, ROUTER_BATCH_SIZE, heldKeys);
+      const claimable = await this.#core.storage.queries(routingQueries).claimable(search, ROUTER_BATCH_SIZE, heldKeys);
       const oldest = inIdOrder(claimable).slice(0, ROUTER_BATCH_SIZE);
       const keys = [...new Set(oldest.flatMap(({ orderKey }) => orderKey ?? []))];
       if (keys.length === 0) return oldest.slice(0, limit);
@@ -117,15 +113,21 @@ export class RoutingClaims {
 
   /** The owed deliveries of these keys up to `lastId`, and the dead ones that block them. */
   async #deliveriesOfKeys(search: UnroutedSearch, keys: string[], lastId: string): Promise<UnroutedDelivery[]> {
-    const { storage: { routing }, registry } = this.#core;
+    const { storage, registry } = this.#core;
     const blockingNames = [...registry.events.keys()]
       .filter((name) => registry.receiversOf(name).some(({ policy }) => policy.onDead === "block"));
     const readDead = async (): Promise<UnroutedDelivery[]> =>
-      blockingNames.length === 0 ? [] : await routing.deadOfKeys({ ...search, eventNames: blockingNames }, keys);
+      blockingNames.length === 0
+        ? []
+        : await storage.queries(routingQueries).deadOfKeys({ ...search, eventNames: blockingNames }, keys);
     // The dead ones are read twice, because a delivery may be requeued, or die, between two reads.
     const deadBefore = await readDead();
     // The names are read again, because an earlier event of a key may be the first of its name to have arrived since.
-    const owed = await routing.ofKeys({ ...search, eventNames: await this.#waitingEventNames() }, keys, lastId);
+    const owed = await storage.queries(routingQueries).ofKeys(
+      { ...search, eventNames: await this.#waitingEventNames() },
+      keys,
+      lastId,
+    );
     return [...deadBefore, ...await readDead(), ...owed];
   }
 
@@ -154,7 +156,7 @@ export class RoutingClaims {
     // The read needs a connection, and the caller's transaction may hold the only one.
     if (!this.#options.within && clock.monotonic() - this.#listed.readAt >= LISTINGS_MAX_AGE_MS) {
       const readAt = clock.monotonic();
-      this.#listed = { eventNames: listedEventNames(await storage.applications.declarations()), readAt };
+      this.#listed = { eventNames: listedEventNames(await storage.queries(applicationQueries).declarations()), readAt };
     }
     return this.#listed.eventNames;
   }

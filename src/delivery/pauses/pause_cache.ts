@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import { pauseQueries, type PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { waitingSince } from "../../storage/sql/claimed.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
@@ -52,7 +52,7 @@ export class PauseCache {
     const read = ++this.#readsSent;
     this.#mayBeResumed = false;
     const looksForUnrouted = registry.router !== undefined && !this.#hasSeenUnrouted;
-    const snapshot = await storage.pauses.read(clock.now(), this.#within, looksForUnrouted);
+    const snapshot = await storage.queries(pauseQueries).read(clock.now(), this.#within, looksForUnrouted);
     if (snapshot.hasUnrouted) this.#hasSeenUnrouted = true;
     // A read that was sent later has already returned, so this result is out of date.
     if (read < this.#latestRead) return;

@@ -4,7 +4,7 @@
  * `giveUpAfter`.
  */
 import type { Registry } from "../../declaration/registry.ts";
-import type { PauseRecord } from "../../storage/contract/pauses.ts";
+import type { PauseRecord } from "../../storage/sql/queries/pauses.ts";
 
 /** Bounds the record that every relay reads on each poll. */
 const MAX_EARLIER = 32;

@@ -2,7 +2,7 @@ import { type Core, coreOf, needsOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { DatabaseUnreachable, MigrationsDiffer } from "../../errors.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
-import type { DatabaseFault, MissingPrivilege } from "../../storage/contract/operations.ts";
+import type { DatabaseFault, MissingPrivilege } from "../../storage/contract/access.ts";
 import { type Finding, LEVELS } from "./finding.ts";
 import { databaseFindings, XA_NOTE } from "./database.ts";
 import { receiverFindings } from "./receivers.ts";
@@ -18,6 +18,8 @@ import { HIDDEN_COMMITS_NOTE, HIDDEN_GROUP_NOTE, standbyFindings } from "./stand
 import { missedEventFindings } from "../missed/report.ts";
 import { unroutedFindings } from "./unrouted.ts";
 import { type Backend, backendOf } from "../../storage/contract/backend.ts";
+import { checkQueries } from "./queries.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 /** Options of {@linkcode checkOutbox}. */
 export interface CheckOutboxOptions {
@@ -86,7 +88,7 @@ async function findingsAndNotes(outbox: Outbox, options: CheckOutboxOptions): Pr
     if (standby.some(({ level }) => level === "error")) return standby;
     const wasLocked = locks.length > 0;
     const findings = await namingLocks(core, locks, () => allFindings(core, { now, signal, wasLocked }));
-    const remaining = wasLocked ? await core.storage.operations.tableLocks() : [];
+    const remaining = wasLocked ? await core.storage.queries(checkQueries).tableLocks() : [];
     return sorted([...await withLockFinding(core, remaining, findings, now), ...standby]);
   });
 }
@@ -103,10 +105,10 @@ async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
   const { storage } = core;
   const { signal } = run;
   const needs = needsOf(core);
-  const rights = await storage.operations.missingPrivileges(needs);
+  const rights = await storage.missingPrivileges(needs);
   signal?.throwIfAborted();
   if (rights.some(({ hides }) => hides)) return rights.map(privilegeFinding);
-  const policies = faultFindings("P002", await storage.operations.rowSecurity(needs));
+  const policies = faultFindings("P002", await storage.rowSecurity(needs));
   const migrations = await missingMigrations(storage);
   // Row-level security can hide the migration records too.
   if (migrations.length > 0) return [...policies, ...migrations];
@@ -126,16 +128,16 @@ async function allFindings(core: Core, run: CheckRun): Promise<Finding[]> {
 async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): Promise<Finding[]> {
   const { storage, settings } = core;
   const startedAt = Date.now();
-  const inspection = await storage.operations.inspect(now);
+  const inspection = await storage.queries(checkQueries).inspect(now);
   const finishedAt = Date.now();
   signal?.throwIfAborted();
   const receivesNotifications = settings.wake === "notify"
-    ? await storage.operations.receivesNotifications(LISTEN_TIMEOUT_MS)
+    ? await storage.queries(checkQueries).receivesNotifications(LISTEN_TIMEOUT_MS)
     : null;
   signal?.throwIfAborted();
-  const declarations = await storage.applications.declarations();
+  const declarations = await storage.queries(applicationQueries).declarations();
   return [
-    ...faultFindings("S004", await storage.operations.laggingSequences(needsOf(core))),
+    ...faultFindings("S004", await storage.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { receivesNotifications, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, declarations, core),
     ...await unroutedFindings(core, inspection, declarations),

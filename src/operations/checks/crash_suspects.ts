@@ -1,7 +1,7 @@
 import type { Core } from "../../core.ts";
 import { isCrashSuspect, SUSPECT_HINT } from "../../retry/crash_suspect.ts";
-import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
-import type { HealthRecord } from "../../storage/contract/records.ts";
+import type { PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
+import type { HealthRecord } from "../monitor/queries.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
 import type { LiveRelay } from "../monitor/workers.ts";
 import { pausedUntilMs } from "../pause.ts";

@@ -1,4 +1,5 @@
-import type { HeldSnapshot, Inspection, TableBloat } from "../../storage/contract/operations.ts";
+import type { HeldSnapshot, TableBloat } from "../../storage/sql/backend_queries/reads.ts";
+import type { Inspection } from "./queries.ts";
 import { type Finding, formatDuration } from "./finding.ts";
 import { owedCommand } from "../../util/command_line.ts";
 

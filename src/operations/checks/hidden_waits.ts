@@ -1,7 +1,8 @@
 import type { Core } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
-import type { DeliveryRecord, HealthRecord, ReceiverHealthRecord } from "../../storage/contract/records.ts";
-import { EXAMINED_ROWS } from "../../storage/contract/waits.ts";
+import type { DeliveryRecord, ReceiverHealthRecord } from "../../storage/contract/records.ts";
+import type { HealthRecord } from "../monitor/queries.ts";
+import { EXAMINED_ROWS, waitingQueries } from "../inspect/waiting_queries.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
 import { otherReleaseNeeded } from "../inspect/other_release.ts";
 import { oldestQueuedTask, TASK_WORKER_HINT } from "../inspect/queued_tasks.ts";
@@ -36,7 +37,7 @@ async function releaseFindings(
   now: Instant | undefined,
 ): Promise<Finding[]> {
   const atLeast = owed + scheduled > EXAMINED_ROWS ? "at least " : "";
-  const versions = await core.storage.waits.owedVersions(receiverKey, now);
+  const versions = await core.storage.queries(waitingQueries).owedVersions(receiverKey, now);
   return versions.flatMap(({ eventName: name, version, deliveries }): Finding[] => {
     // W002 reports the events that are not declared here at all.
     const why = core.registry.events.has(name) && otherReleaseNeeded(core, relays, receiverKey, { name, version });

@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
-import { CONSUMER_TABLES, type TableLock } from "../../storage/contract/waits.ts";
+import { CONSUMER_TABLES } from "../../storage/contract/inbox.ts";
+import type { TableLock } from "../../storage/sql/backend_queries/reads.ts";
 import { realSleep } from "../../util/clock.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { describeLocks, LOCK_HINT } from "../inspect/table_locks.ts";
@@ -9,6 +10,8 @@ import { currentTime } from "../monitor/monitoring.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
 import { logger } from "../../util/log.ts";
+import { checkQueries } from "./queries.ts";
+import { monitorQueries } from "../monitor/queries.ts";
 
 const log = logger(["storage"]);
 
@@ -23,7 +26,7 @@ const SYMPTOMS: readonly string[] = ["W003", "W006"];
 export async function lastingLocks({ storage }: Core, signal: AbortSignal | undefined): Promise<TableLock[]> {
   const until = performance.now() + BRIEF_LOCK_MS;
   while (true) {
-    const locks = await storage.operations.tableLocks().catch((error) => {
+    const locks = await storage.queries(checkQueries).tableLocks().catch((error) => {
       // A hardened server may deny access to its list of locks.
       if (rejectionScope(error) !== undefined) return [];
       throw error;
@@ -49,7 +52,7 @@ export async function namingLocks(
     return await check();
   } catch (error) {
     if (!(error instanceof DatabaseUnreachable)) throw error;
-    const remaining = await storage.operations.tableLocks().catch(() => []);
+    const remaining = await storage.queries(checkQueries).tableLocks().catch(() => []);
     // The same error is thrown, because callers test its class and code.
     if (remaining.length > 0) error.message = `Cannot check the outbox: ${describeLocks(remaining)}. ${LOCK_HINT}`;
     throw error;
@@ -58,7 +61,7 @@ export async function namingLocks(
 
 /** Whether reading the consumers' tables could wait for a lock. */
 export async function isInboxLocked({ storage }: Core): Promise<boolean> {
-  return (await storage.operations.tableLocks()).some(blocksMessages);
+  return (await storage.queries(checkQueries).tableLocks()).some(blocksMessages);
 }
 
 function blocksMessages({ table, blocksCheck }: TableLock): boolean {
@@ -91,7 +94,7 @@ export async function withLockFinding(
 async function isWriteLocked(core: Core, now: Instant | undefined): Promise<boolean> {
   const { storage } = core;
   if (!storage.capabilities.singleWriter) return false;
-  const { oldestOwedSince } = await storage.health(now);
+  const { oldestOwedSince } = await storage.queries(monitorQueries).health(now);
   if (oldestOwedSince === null || ((now ?? currentTime(core)) - oldestOwedSince) / 1000n < OVERDUE_MS) return false;
   // A prompt refusal, as from a read-only file, is not a lock.
   return !await completesWithin(storage.transaction(() => Promise.resolve()).catch(() => {}), BRIEF_LOCK_MS);

@@ -1,9 +1,9 @@
 import type { Core } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
-import type { ConsumerHealthRecord } from "../../storage/contract/inbox.ts";
+import type { ConsumerHealthRecord } from "../monitor/queries.ts";
 import { MAX_LISTED_KEYS } from "../monitor/health.ts";
 import { type InboxStatus, inboxStatuses } from "../monitor/inboxes.ts";
-import type { ParkedMessages } from "../../storage/contract/waits.ts";
+import { messageQueries, type ParkedMessages } from "../messages/queries.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import type { Instant } from "../../util/instant.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
@@ -11,7 +11,9 @@ import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts"
 /** Finds consumed messages that are dead, have no outcome, block a key, need another release, or are not retried. */
 export async function messageFindings(core: Core, now: Instant): Promise<Finding[]> {
   const inboxes = await inboxStatuses(core, now) ?? [];
-  const parked = inboxes.some((inbox) => inbox.parked > 0) ? await core.storage.waits.parkedMessages(now) : [];
+  const parked = inboxes.some((inbox) => inbox.parked > 0)
+    ? await core.storage.queries(messageQueries).parked(now)
+    : [];
   return [
     ...inboxes.filter(({ dead }) => dead > 0).map(deadFinding),
     ...inboxes.filter(({ gaps }) => gaps > 0).map(gapFinding),

@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
 import { ownersOfForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
-import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import type { AnnouncedReceiver, DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
-import type { AnnouncedReceiver, Inspection, OwedCount } from "../../storage/contract/operations.ts";
+import type { Inspection, OwedCount } from "./queries.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 import { isRoutingKey, ROUTER_KEY } from "../../storage/contract/routing.ts";

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
-import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
-import type { HealthRecord } from "../../storage/contract/records.ts";
+import type { PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
+import { type HealthRecord, monitorQueries } from "../monitor/queries.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { LiveRelay } from "../monitor/workers.ts";
@@ -39,7 +39,7 @@ export async function retryFindings(
 /** A failing delivery is retried for hours before it is dead, and no other finding shows it until then. */
 async function failureFindings({ storage }: Core, backlogs: readonly OldestOwed[], nowMs: number): Promise<Finding[]> {
   if (backlogs.length === 0) return [];
-  const failing = await storage.backlog.failing();
+  const failing = await storage.queries(monitorQueries).failing();
   return backlogs.filter(({ receiverKey }) => failing.has(receiverKey)).map(({ receiverKey, sinceMs }) => {
     const own = ["--receiver", receiverKey] as const;
     return {

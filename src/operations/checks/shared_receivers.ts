@@ -1,6 +1,6 @@
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
-import type { Inspection } from "../../storage/contract/operations.ts";
+import type { Inspection } from "./queries.ts";
 import {
   arePartsOfOne,
   type Declarant,

@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
-import type { HealthRecord } from "../../storage/contract/records.ts";
+import type { HealthRecord } from "../monitor/queries.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { blockedKeys } from "../monitor/health.ts";
 import { countOf, deliveriesAre, type Finding } from "./finding.ts";

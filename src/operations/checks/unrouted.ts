@@ -1,6 +1,6 @@
 import type { Core } from "../../core.ts";
 import type { DeclarationRecord, Profile } from "../../storage/contract/applications.ts";
-import type { Inspection } from "../../storage/contract/operations.ts";
+import type { Inspection } from "./queries.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 

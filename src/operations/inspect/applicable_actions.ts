@@ -1,6 +1,6 @@
 // Decides which recovery actions to offer for a delivery. Each action's own preview still has the last word.
 import type { Core } from "../../core.ts";
-import type { ListedDelivery } from "../../storage/contract/delivery_log.ts";
+import type { ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 
 /** A change that an operator can make to a single delivery. */

@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { requireCallable } from "../../util/validation.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
-import type { EndedRecord } from "../../storage/contract/operations.ts";
+import type { EndedRecord } from "../../storage/sql/queries/delivery_pages.ts";
 import { endedPages } from "../shared/ended.ts";
 import { requireKeys, requireStatus, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { fingerprintOf, requireFingerprint } from "../shared/fingerprint.ts";

@@ -2,7 +2,7 @@ import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
 import { requireCallable } from "../../util/validation.ts";
-import type { FailedRecord } from "../../storage/contract/operations.ts";
+import { deliveryPageQueries, type FailedRecord } from "../../storage/sql/queries/delivery_pages.ts";
 import { type DeliveryExample, examplesOf, groupKeyOf } from "./dead.ts";
 import { BATCH_ROWS, pagesOf, requireKeys, requireTarget, requireValidOptions } from "../shared/filters.ts";
 import { fingerprintOf } from "../shared/fingerprint.ts";
@@ -95,7 +95,8 @@ async function* failedPages(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly FailedRecord[]> {
   for (const receiverKey of receivers === undefined ? [undefined] : new Set(receivers)) {
-    const read = (after?: FailedRecord) => core.storage.operations.failed({ receiverKey, after, limit: BATCH_ROWS });
+    const read = (after?: FailedRecord) =>
+      core.storage.queries(deliveryPageQueries).failed({ receiverKey, after, limit: BATCH_ROWS });
     yield* pagesOf(read, signal);
   }
 }

@@ -1,5 +1,4 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import type { StorageEventLog } from "../../storage/contract/event_log.ts";
 import { dateOf } from "../../util/instant.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { requireInteger } from "../../util/validation.ts";
@@ -7,6 +6,9 @@ import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanEvents } from "../
 import { requireText, requireValidOptions } from "../shared/filters.ts";
 import { unmask } from "../shared/references.ts";
 import { maskEvents } from "./masks.ts";
+import { eventLogQueries } from "../../storage/sql/queries/event_log.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
+import { lookupQueries } from "./lookup_queries.ts";
 
 /** Options of {@linkcode listEvents}. All filters must match. */
 export interface ListEventsOptions extends EventPeriod {
@@ -77,7 +79,7 @@ const OPTIONS = ["name", "key", "correlationId", ...PERIOD_OPTIONS, "limit", "sc
  */
 export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}): Promise<EventPage> {
   const core = coreOf(outbox, OPERATION);
-  const { eventLog } = core.storage.operations;
+  const eventLog = core.storage.queries(eventLogQueries);
   requireValidOptions(options, OPTIONS, OPERATION);
   const { name, key, correlationId, limit = 20, scanLimit: window } = await unmask(core, options, OPERATION);
   for (const [option, value] of Object.entries({ name, key, correlationId })) requireText(value, OPERATION, option);
@@ -87,7 +89,7 @@ export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}
   options.signal?.throwIfAborted();
   const ids = correlationId === undefined
     ? undefined
-    : await chainIds(eventLog, correlationId, window ?? MAX_CHAIN_IDS);
+    : await chainIds(core.storage, correlationId, window ?? MAX_CHAIN_IDS);
   const filters = { ...match, ids, names: name === undefined ? undefined : [name], key, correlationId };
   const { events, next } = await scanEvents(eventLog, range, filters, { limit, window });
   return {
@@ -103,11 +105,11 @@ export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}
  * paged: with `window` or more events this returns undefined, and the caller scans the events instead.
  */
 async function chainIds(
-  eventLog: StorageEventLog,
+  storage: Backend,
   correlationId: string,
   window: number,
 ): Promise<string[] | undefined> {
-  const ids = await eventLog.correlatedIds(correlationId, window);
+  const ids = await storage.queries(lookupQueries).correlatedIds(correlationId, window);
   if (ids.length === window) return undefined;
   return isEventId(correlationId) ? [...ids, correlationId] : ids;
 }

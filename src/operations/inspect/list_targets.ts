@@ -1,5 +1,5 @@
 import { coreOf, type Outbox } from "../../core.ts";
-import type { TargetCounts, TargetRecord } from "../../storage/contract/delivery_log.ts";
+import { deliveryQueries, type TargetCounts, type TargetRecord } from "./delivery_queries.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
 import {
   batchesOf,
@@ -16,6 +16,7 @@ import { unmask } from "../shared/references.ts";
 import { shownError } from "../shared/shown_error.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { maskTargets } from "./masks.ts";
+import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
 
 /**
  * What is wrong with a fan-out target, most pressing first:
@@ -128,7 +129,6 @@ interface TargetState {
  */
 export async function listTargets(outbox: Outbox, options: ListTargetsOptions = {}): Promise<TargetList> {
   const core = coreOf(outbox, OPERATION);
-  const log = core.storage.operations.deliveryLog;
   requireValidOptions(options, ["receivers", "target", "conditions", "limit", "signal"], OPERATION);
   const { receivers, target, conditions = TARGET_CONDITIONS, limit = 100, signal } = await unmask(
     core,
@@ -141,10 +141,10 @@ export async function listTargets(outbox: Outbox, options: ListTargetsOptions = 
   requireLimit(limit);
   signal?.throwIfAborted();
   const now = core.clock.now();
-  const records = (await log.targets({ receiverKeys: receivers, target }, now))
+  const records = (await core.storage.queries(deliveryQueries).targets({ receiverKeys: receivers, target }, now))
     .filter((record) => record.target !== ERASED_TEXT);
   await warnOfUnknownReceivers(core, OPERATION, receivers, records);
-  const snapshot = await core.storage.pauses.read(now);
+  const snapshot = await core.storage.queries(pauseQueries).read(now);
   const pauses = activeIn(core, snapshot);
   const relays = await liveRelays(core, now);
 
@@ -168,7 +168,9 @@ export async function listTargets(outbox: Outbox, options: ListTargetsOptions = 
   const errors = new Map<string | null, string | null>();
   for (const ids of batchesOf(shown.flatMap(({ record }) => record.failureId ?? []))) {
     signal?.throwIfAborted();
-    for (const { id, lastError } of await log.list({ ids }, ids.length, now)) errors.set(id, lastError);
+    for (const { id, lastError } of await core.storage.queries(deliveryQueries).list({ ids }, ids.length, now)) {
+      errors.set(id, lastError);
+    }
   }
   const names = await maskTargets(core, shown.map(({ record }) => ({ ...record, deliveryId: record.newestId })));
   const served = new Set(relays.flatMap((relay) => relay.receivers));

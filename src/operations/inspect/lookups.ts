@@ -1,7 +1,12 @@
 // Read-only queries that administrative interfaces use to resolve and check names and ids.
 import { coreOf, type Outbox } from "../../core.ts";
-import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { timeOfId } from "../../util/uuid.ts";
+import { eventLogQueries } from "../../storage/sql/queries/event_log.ts";
+import { lookupQueries } from "./lookup_queries.ts";
+import { messageQueries } from "../messages/queries.ts";
+import { checkQueries } from "../checks/queries.ts";
+import { monitorQueries } from "../monitor/queries.ts";
 
 const RECENT_EVENTS = 100;
 /** Generous, because several consumers may each have a row for one message id. */
@@ -10,7 +15,7 @@ const MAX_MESSAGE_ROWS = 10_000;
 /** Returns when the oldest stored event was fired, or undefined if there is none. */
 export async function oldestEventTime(outbox: Outbox): Promise<Date | undefined> {
   const { storage } = coreOf(outbox, "find the oldest event");
-  const [id] = await storage.operations.eventLog.windowEnd(ALL_EVENTS, 1);
+  const [id] = await storage.queries(eventLogQueries).windowEnd(ALL_EVENTS, 1);
   return id === undefined ? undefined : timeOfId(id);
 }
 
@@ -27,8 +32,8 @@ export async function unknownIds(
 ): Promise<{ events: readonly string[]; deliveries: readonly string[] }> {
   const { storage } = coreOf(outbox, "look up ids");
   return {
-    events: await storage.operations.unknownEvents([...new Set(ids.eventIds)]),
-    deliveries: await storage.operations.unknownDeliveries([...new Set(ids.deliveryIds)]),
+    events: await storage.queries(lookupQueries).unknownEvents([...new Set(ids.eventIds)]),
+    deliveries: await storage.queries(lookupQueries).unknownDeliveries([...new Set(ids.deliveryIds)]),
   };
 }
 
@@ -40,9 +45,9 @@ export async function unknownMessageIds(
   consumers?: readonly string[],
 ): Promise<string[]> {
   if (messageIds.length === 0) return [];
-  const { inbox, messageOrder } = coreOf(outbox, "look up messages").storage;
+  const messages = coreOf(outbox, "look up messages").storage.queries(messageQueries);
   const filter = { consumers, messageIds, limit: MAX_MESSAGE_ROWS };
-  const rows = await (kind === "blocking" ? messageOrder.blocking(filter) : inbox[kind](filter));
+  const rows = await messages[kind](filter);
   const found = new Set(rows.map(({ messageId }) => messageId));
   return messageIds.filter((id) => !found.has(id));
 }
@@ -59,9 +64,9 @@ export async function knownNames(
   options: { readonly includeRegistered: boolean },
 ): Promise<KnownNames> {
   const { registry, storage } = coreOf(outbox, "list known names");
-  const { announced } = await storage.operations.inspect();
-  const { receivers } = await storage.health();
-  const recent = await storage.operations.latestEvents(RECENT_EVENTS);
+  const { announced } = await storage.queries(checkQueries).inspect();
+  const { receivers } = await storage.queries(monitorQueries).health();
+  const recent = await storage.queries(lookupQueries).latestEvents(RECENT_EVENTS);
   const registered = options.includeRegistered ? registry.receivers.keys() : [];
   const stored = [...announced, ...receivers].map(({ receiverKey }) => receiverKey);
   return {

@@ -7,7 +7,7 @@ import { REDACTED } from "../../declaration/redact.ts";
 import { markForeignNumbers, parsePayload } from "../../declaration/stored_payload.ts";
 import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
 import { identifierMaskOf, type Mask, valuesIn } from "../../retry/private_values.ts";
-import type { ListedDelivery } from "../../storage/contract/delivery_log.ts";
+import { deliveryQueries, type ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
 import type { InboxMessage, KeptMessage } from "../../storage/contract/inbox.ts";
 import type { EventRecord } from "../../storage/contract/records.ts";
@@ -24,6 +24,7 @@ import {
 import { ALL_ROWS } from "../summaries/samples.ts";
 import { PrivateEvents } from "./private_events.ts";
 import { messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
+import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
 
 /** Few, because a payload may take a megabyte. */
 const EVENTS_PER_QUERY = 50;
@@ -89,19 +90,21 @@ export interface NamedTarget {
  * hidden whole if its receiver may get private events, and refers to its pause if it has one.
  */
 export async function maskTargets(core: Core, targets: readonly NamedTarget[]): Promise<string[]> {
-  const log = core.storage.operations.deliveryLog;
   const privateEvents = new PrivateEvents(core);
   // By index, for the targets that may be private.
   const ids = new Map<number, string | undefined>();
   for (const [index, { receiverKey, target, deliveryId }] of targets.entries()) {
     if (target === "" || !await privateEvents.needsLookup(receiverKey)) continue;
-    const newest = async () => (await log.list({ receiverKeys: [receiverKey], target }, 1, core.clock.now()))[0]?.id;
+    const newest = async () =>
+      (await core.storage.queries(deliveryQueries).list({ receiverKeys: [receiverKey], target }, 1, core.clock.now()))[
+        0
+      ]?.id;
     const id = deliveryId ?? await newest();
     if (id !== undefined || await privateEvents.mayReach(receiverKey)) ids.set(index, id);
   }
   const shown = new Map<string | undefined, string>();
   for (const batch of batchesOf([...ids.values()].filter((id) => id !== undefined))) {
-    const rows = await log.list({ ids: batch }, batch.length, core.clock.now());
+    const rows = await core.storage.queries(deliveryQueries).list({ ids: batch }, batch.length, core.clock.now());
     for (const { id, target } of await maskDeliveries(core, rows)) shown.set(id, target);
   }
   const paused = Map.groupBy(
@@ -129,7 +132,9 @@ export async function maskBlockedKeys(core: Core, receiverKey: string, keys: rea
   if (keys.length === 0 || !await new PrivateEvents(core).needsLookup(receiverKey)) return [...keys];
   const { storage } = core;
   const read = async (size: number): Promise<Map<string, string>> =>
-    new Map((await storage.samples.blockedKeys(receiverKey, size)).map(({ key, eventId }) => [key, eventId]));
+    new Map(
+      (await storage.queries(blockedKeyQueries).firstKeys(receiverKey, size)).map(({ key, eventId }) => [key, eventId]),
+    );
   let eventIds = await read(FIRST_BLOCKED_KEYS);
   if (!keys.every((key) => eventIds.has(key))) eventIds = await read(ALL_ROWS);
   const events = await storage.findEvents({ ids: keys.flatMap((key) => eventIds.get(key) ?? []) });

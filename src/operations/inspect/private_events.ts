@@ -5,6 +5,7 @@ import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { isRecorded, type PrivateEvent, privateEventsIn } from "../../announcing/declarations.ts";
 import { eventsOfTopic } from "./shown_payload.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 /** Answers for one operation, and reads the stored declarations at most once. */
 export class PrivateEvents {
@@ -52,6 +53,6 @@ export class PrivateEvents {
   }
 
   #declarations(): Promise<readonly DeclarationRecord[]> {
-    return this.#stored ??= this.#core.storage.applications.declarations();
+    return this.#stored ??= this.#core.storage.queries(applicationQueries).declarations();
   }
 }

@@ -2,6 +2,7 @@ import type { Core } from "../../core.ts";
 import { isInTaskQueue } from "../../delivery/attempt/queued_task.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import type { Instant } from "../../util/instant.ts";
+import { waitingQueries } from "./waiting_queries.ts";
 
 // The dashboard may import from `operations`, but not from `delivery`.
 export { isInTaskQueue };
@@ -17,7 +18,7 @@ export async function oldestQueuedTask(
   now: Instant | undefined,
 ): Promise<DeliveryRecord | undefined> {
   if (registry.receivers.get(receiverKey)?.policy.site !== "task") return undefined;
-  const task = await storage.waits.oldestTask(receiverKey, now);
+  const task = await storage.queries(waitingQueries).oldestTask(receiverKey, now);
   if (task === null) return undefined;
   return (await storage.findDeliveries({ deliveryId: task.id }, now)).find((row) => isUntaken(row, task.claimedBy));
 }

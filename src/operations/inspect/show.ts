@@ -11,6 +11,8 @@ import { explainWaiting, type Waiting } from "./waiting.ts";
 import { type FailedAttempt, failedAttemptOf } from "./attempt_history.ts";
 import { maskField, maskOfEvent, maskTarget } from "./masks.ts";
 import { payloadOf } from "./shown_payload.ts";
+import { attemptHistoryQueries } from "../../storage/sql/queries/attempt_history.ts";
+import { lookupQueries } from "./lookup_queries.ts";
 
 /** An event's identity and time. */
 export interface EventSummary {
@@ -136,10 +138,10 @@ export async function showEvent(
   const [event] = await storage.findEvents({ ids: [eventId] });
   if (event === undefined) return null;
   const deliveries = await storage.findDeliveries({ eventId }, now);
-  const histories = await storage.operations.failuresOfEvent(event.id);
+  const histories = await storage.queries(attemptHistoryQueries).ofEvent(event.id);
   const mask = await maskOfEvent(core, event);
   const waiting = await explainWaiting(core, deliveries, now, event);
-  const caused = await storage.operations.causedBy(eventId, MAX_EFFECTS + 1);
+  const caused = await storage.queries(lookupQueries).causedBy(eventId, MAX_EFFECTS + 1);
   const { causationId } = event;
   // Callers may pass any string as the causation id.
   const [cause] = causationId === null || !isEventId(causationId)

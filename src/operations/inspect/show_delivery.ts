@@ -6,6 +6,7 @@ import { maskField, maskOfEvent } from "./masks.ts";
 import { erasedFields, type ShownDelivery, shownDelivery, type ShownEvent } from "./show.ts";
 import { payloadOf, type ShownPayload } from "./shown_payload.ts";
 import { explainWaiting } from "./waiting.ts";
+import { attemptHistoryQueries } from "../../storage/sql/queries/attempt_history.ts";
 
 /** A delivery with its event's identity and payload, as `showEvent` would show them. */
 export interface DeliveryDetail extends ShownDelivery {
@@ -24,7 +25,7 @@ export async function showDelivery(core: Core, deliveryId: string): Promise<Deli
   if (!row) return null;
   const { id, eventId } = row;
   const [event] = await storage.findEvents({ ids: [eventId] });
-  const failures = (await storage.operations.failuresOfEvent(eventId, id)).get(id)?.map(failedAttemptOf);
+  const failures = (await storage.queries(attemptHistoryQueries).ofEvent(eventId, id)).get(id)?.map(failedAttemptOf);
   const mask = await maskOfEvent(core, event);
   const waiting = (await explainWaiting(core, [row], now, event)).get(id);
   const key = maskField(mask, event?.key ?? null, "key", eventId);

@@ -1,4 +1,4 @@
-import type { TableLock } from "../../storage/contract/waits.ts";
+import type { TableLock } from "../../storage/sql/backend_queries/reads.ts";
 
 /** What to do about a lock. */
 export const LOCK_HINT =

@@ -3,7 +3,7 @@ import { receiversOf } from "../../delivery/lanes.ts";
 import { reachedLimits } from "../../delivery/limits/reached_limits.ts";
 import { indexByTarget } from "../../delivery/pauses/periods.ts";
 import type { Mask } from "../../retry/private_values.ts";
-import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import { pauseQueries, type PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import type { DeliveryRecord, EventRecord } from "../../storage/contract/records.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
 import { limitedTargets } from "./due_targets.ts";
@@ -13,6 +13,9 @@ import { describeWait, type LiveRelay, liveRelays, suspendedUntil } from "../mon
 import { shellWord } from "../../util/command_line.ts";
 import { otherReleaseNeeded } from "./other_release.ts";
 import { ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { waitingQueries } from "./waiting_queries.ts";
+import { monitorQueries } from "../monitor/queries.ts";
+import { successQueries } from "../../storage/sql/queries/successes.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
@@ -61,7 +64,7 @@ export async function explainWaiting(
   const explained = new Map<string, Waiting>();
   const waiting = rows.filter(({ status }) => status === "pending" || status === "failed");
   if (waiting.length === 0) return explained;
-  const { records, nowMs } = await core.storage.pauses.read(now);
+  const { records, nowMs } = await core.storage.queries(pauseQueries).read(now);
   const recordsOf = indexByTarget(records);
   const relays = await liveRelays(core, now);
   const mask = await maskOfEvent(core, event);
@@ -119,7 +122,7 @@ async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Prom
   const policy = registry.receivers.get(row.receiverKey)?.policy;
   // Which earlier events the router waits for depends on the relay.
   if ((policy && !policy.ordered) || row.receiverKey === ROUTER_KEY) return undefined;
-  const ahead = await storage.backlog.predecessor(row.id, policy?.onDead === "block");
+  const ahead = await storage.queries(waitingQueries).predecessor(row.id, policy?.onDead === "block");
   if (!ahead) return undefined;
   const message = ahead.isDead
     ? `its key is blocked by dead delivery ${ahead.id}; requeue that, or unblock the key`
@@ -142,10 +145,10 @@ async function readActivity(
 ): Promise<ReceiverActivity> {
   const { registry, storage } = core;
   const lane = receiversOf(core, registry.receivers.get(key)!.policy.lane);
-  const claimed = await storage.backlog.claimed(lane, now);
+  const claimed = await storage.queries(monitorQueries).claimed(lane, now);
   const limited = await reachedLimit(core, key, claimed.get(key) ?? 0, now, nowMs);
   if (limited || claimed.values().some((count) => count > 0)) return { limited, laneActiveAtMs: nowMs };
-  const { successes } = await storage.operations.lastSuccesses(lane, now);
+  const { successes } = await storage.queries(successQueries).lastSuccesses(lane, now);
   return { limited, laneActiveAtMs: Math.max(...successes.map(({ succeededAt }) => dateOf(succeededAt).getTime())) };
 }
 

@@ -9,8 +9,8 @@ import {
   LISTING,
   type Profile,
 } from "../../storage/contract/applications.ts";
-import type { ExpectedEvents } from "../../storage/contract/missed_events.ts";
-import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import type { ExpectedEvents } from "./queries.ts";
+import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { lowestIdAt } from "../../util/uuid.ts";
 import {
   DECLARE_EVERY_MS,
@@ -22,6 +22,7 @@ import {
   type StoredListing,
   type StoredRoute,
 } from "../../announcing/declarations.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 const DAY_MS = 86_400_000;
 /**
@@ -155,7 +156,7 @@ export async function listingChanges(
   );
   if (unlisted.length === 0) return restarted;
 
-  const announced = (await storage.applications.lastAnnouncements("background"))
+  const announced = (await storage.queries(applicationQueries).lastAnnouncements("background"))
     .filter((announcement) => nowMs - seenAtMs(announcement) < settings.orphanAfterMs);
   const profiles = [...profilesOfKind(records, "fires"), ...profilesOfKind(records, "delivers")]
     .filter(({ seenAtMs }) => nowMs - seenAtMs < 2 * DECLARE_EVERY_MS);

@@ -6,6 +6,7 @@ import type { Core } from "../../core.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { BACKFILLED, type Listing } from "./listings.ts";
 import { type Gap, MissedEventSearch } from "./search.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 const log = logger(["operations"]);
 const SEARCH_LIMIT_MS = 5_000;
@@ -29,7 +30,7 @@ export async function recordBackfill(core: Core, gaps: readonly Gap[], from: str
   const rows = gaps.filter(({ above }) => from <= above && above < upTo)
     .map(({ listing }) => ({ kind: BACKFILLED, name: listing.name, definition: JSON.stringify({ upTo }) }));
   if (rows.length === 0) return;
-  await core.storage.applications.declare(core.identity.app, rows, core.clock.now()).catch(logFailure);
+  await core.storage.queries(applicationQueries).declare(core.identity.app, rows, core.clock.now()).catch(logFailure);
 }
 
 function logFailure(error: unknown): void {

@@ -9,13 +9,16 @@
  */
 import type { Core } from "../../core.ts";
 import type { Declaration, DeclarationRecord } from "../../storage/contract/applications.ts";
-import type { EventRange } from "../../storage/contract/event_log.ts";
-import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import type { EventRange } from "../../storage/sql/dialect.ts";
+import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { realTimers } from "../../util/clock.ts";
 import { yieldIfDue } from "../../util/event_loop.ts";
 import type { Instant } from "../../util/instant.ts";
 import { lowestIdAt, timeOfId } from "../../util/uuid.ts";
 import { isListedHere, type Listing, listingChanges, listingsIn, REPORTED_FOR_MS } from "./listings.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+import { eventLogQueries } from "../../storage/sql/queries/event_log.ts";
+import { missedEventQueries } from "./queries.ts";
 
 const PROGRESS = "missed events";
 /** The events that one query reads. */
@@ -81,7 +84,7 @@ export class MissedEventSearch {
   }
 
   static async load(core: Core): Promise<MissedEventSearch> {
-    return new MissedEventSearch(core, await core.storage.applications.declarations());
+    return new MissedEventSearch(core, await core.storage.queries(applicationQueries).declarations());
   }
 
   /** The gaps of the receivers that this process lists. Before `run`, they are as the last saved search left them. */
@@ -119,13 +122,15 @@ export class MissedEventSearch {
       const progress: Progress = { searchedTo: this.#searchedTo, rereadTo: this.#rereadTo, gaps };
       rows.push({ kind: PROGRESS, name: "", definition: JSON.stringify(progress) });
     }
-    if (rows.length > 0) await storage.applications.declare(identity.app, rows, clock.now());
+    if (rows.length > 0) await storage.queries(applicationQueries).declare(identity.app, rows, clock.now());
   }
 
   async #searchNewEvents(): Promise<void> {
-    const { eventLog } = this.#core.storage.operations;
     const searched: EventRange = { above: this.#rereadTo, below: this.#searchedTo, order: "desc" };
-    const [start = this.#rereadTo] = await eventLog.windowEnd(searched, STEP_BACK_EVENTS);
+    const [start = this.#rereadTo] = await this.#core.storage.queries(eventLogQueries).windowEnd(
+      searched,
+      STEP_BACK_EVENTS,
+    );
     const reached = await this.#scan(start, ALL_EVENTS.below, this.#hasTime, async (window) => {
       await this.#searchCertain(window);
       // The current declarations say nothing about the events that an earlier search has passed.
@@ -145,7 +150,10 @@ export class MissedEventSearch {
   async #searchCertain(window: EventRange): Promise<void> {
     const certain = this.listings.filter(({ doubt }) => doubt === undefined);
     if (certain.length === 0) return;
-    const byEvent = Map.groupBy(await this.#core.storage.missedEvents.coverage(window), (row) => row.eventName);
+    const byEvent = Map.groupBy(
+      await this.#core.storage.queries(missedEventQueries).coverage(window),
+      (row) => row.eventName,
+    );
     for (const listing of certain) {
       const countOf = (key: string | null): number =>
         byEvent.get(listing.eventName)?.find(({ receiverKey }) => receiverKey === key)?.events ?? 0;
@@ -155,7 +163,9 @@ export class MissedEventSearch {
 
   async #extendGap(listing: Listing, window: EventRange): Promise<void> {
     const range = { ...window, above: higher(window.above, listing.above), below: lower(window.below, listing.below) };
-    const ids = range.above < range.below ? await this.#core.storage.missedEvents.find(range, listing) : [];
+    const ids = range.above < range.below
+      ? await this.#core.storage.queries(missedEventQueries).find(range, listing)
+      : [];
     if (ids.length === 0) return;
     const known = this.#gaps.get(listing);
     this.#gaps.set(listing, {
@@ -172,7 +182,7 @@ export class MissedEventSearch {
     let windows = 0;
     const goesOn = (): boolean => this.#hasTime() && windows < COUNTED_WINDOWS;
     const reached = await this.#scan(above, below, goesOn, async (window) => {
-      ids.push(...await this.#core.storage.missedEvents.find(window, listing));
+      ids.push(...await this.#core.storage.queries(missedEventQueries).find(window, listing));
       if (ids.length > 0) windows++;
     });
     const isPartial = reached < below;
@@ -188,9 +198,11 @@ export class MissedEventSearch {
     goesOn: () => boolean,
     read: (window: EventRange) => Promise<void>,
   ): Promise<string> {
-    const { eventLog } = this.#core.storage.operations;
     while (above < below) {
-      const [last, next] = await eventLog.windowEnd({ above, below, order: "asc" }, WINDOW_EVENTS);
+      const [last, next] = await this.#core.storage.queries(eventLogQueries).windowEnd(
+        { above, below, order: "asc" },
+        WINDOW_EVENTS,
+      );
       await read({ above, below: next ?? below, order: "asc" });
       if (next === undefined) break;
       above = last!;

@@ -2,7 +2,8 @@ import { dateOrNull, type InstantLike, instantOf } from "../../util/instant.ts";
 import { type Core, coreOf, type Outbox } from "../../core.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
-import type { HealthRecord, ReceiverHealthRecord } from "../../storage/contract/records.ts";
+import type { ReceiverHealthRecord } from "../../storage/contract/records.ts";
+import { type HealthRecord, monitorQueries } from "./queries.ts";
 import { maskBlockedKeys } from "../inspect/masks.ts";
 
 /** Delivery counts for one receiver. */
@@ -67,7 +68,7 @@ export async function outboxHealth(
   rejectUnknownOptions(options, ["now", "signal"], "read the outbox's health");
   options.signal?.throwIfAborted();
   const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
-  const health: HealthRecord = await core.storage.health(now);
+  const health: HealthRecord = await core.storage.queries(monitorQueries).health(now);
   const blocked = await blockedKeys(core);
   return {
     ...health,
@@ -93,6 +94,6 @@ export async function blockedKeys(core: Core): Promise<ReadonlyMap<string, Block
   const { orderedKeys, receivers } = core.registry;
   const blocking = orderedKeys.filter((key) => receivers.get(key)!.policy.onDead === "block");
   if (blocking.length === 0) return new Map();
-  const counted = await core.storage.operations.blocked(blocking, MAX_LISTED_KEYS);
+  const counted = await core.storage.queries(monitorQueries).blocked(blocking, MAX_LISTED_KEYS);
   return new Map(counted.map((one) => [one.receiverKey, one]));
 }

@@ -1,8 +1,8 @@
 import type { Core } from "../../core.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
-import type { ConsumerHealthRecord } from "../../storage/contract/inbox.ts";
+import { type ConsumerHealthRecord, monitorQueries } from "./queries.ts";
 import type { Instant } from "../../util/instant.ts";
-import { type BlockingMessage, blockingMessages } from "../recover/unblock_messages.ts";
+import { type BlockingMessage, blockingMessages } from "../messages/unblock_messages.ts";
 import { MAX_LISTED_KEYS } from "./health.ts";
 
 /** One consumer's unprocessed messages. */
@@ -15,7 +15,7 @@ export interface InboxStatus extends ConsumerHealthRecord {
 export async function inboxStatuses(core: Core, now: Instant | undefined): Promise<InboxStatus[] | null> {
   try {
     const statuses: InboxStatus[] = [];
-    for (const inbox of await core.storage.inbox.health(now)) {
+    for (const inbox of await core.storage.queries(monitorQueries).inboxHealth(now)) {
       const blocking = inbox.parked > 0 ? await blockingMessages(core, inbox.consumer, MAX_LISTED_KEYS, now) : [];
       statuses.push({ ...inbox, blocking });
     }

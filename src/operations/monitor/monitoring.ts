@@ -1,8 +1,7 @@
 // Read-only queries behind the readiness probe and the metrics endpoint.
 import type { Core } from "../../core.ts";
-import type { ConsumerHealthRecord, SeenConsumer } from "../../storage/contract/inbox.ts";
+import { type ConsumerHealthRecord, type HealthRecord, monitorQueries, type SeenConsumer } from "./queries.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
-import type { HealthRecord } from "../../storage/contract/records.ts";
 import type { Migration } from "../../storage/contract/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { blockedKeys } from "./health.ts";
@@ -36,13 +35,13 @@ export async function gaugeSnapshot(core: Core): Promise<GaugeSnapshot> {
   const { storage, clock } = core;
   return {
     takenAt: currentTime(core),
-    backlog: await storage.health(clock.now()),
+    backlog: await storage.queries(monitorQueries).health(clock.now()),
     blockedKeys: await blockedKeys(core),
     pauses: await activePauses(core),
     servingRelays: await servingRelays(core),
     gaps: (await MissedEventSearch.load(core)).gaps,
-    inboxes: await storage.inbox.health(clock.now()),
-    consumersSeen: await storage.inbox.seen(),
+    inboxes: await storage.queries(monitorQueries).inboxHealth(clock.now()),
+    consumersSeen: await storage.queries(monitorQueries).seenConsumers(),
   };
 }
 

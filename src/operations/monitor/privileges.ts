@@ -1,6 +1,6 @@
 import { type Core, needsOf } from "../../core.ts";
 import { logger } from "../../util/log.ts";
-import type { MissingPrivilege } from "../../storage/contract/operations.ts";
+import type { MissingPrivilege } from "../../storage/contract/access.ts";
 import { stateOf } from "../../util/resettable_state.ts";
 
 const log = logger(["relay"]);
@@ -9,10 +9,9 @@ const createLogged = (): { missing: string } => ({ missing: "" });
 
 /** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
 export async function missingPrivileges(core: Core): Promise<MissingPrivilege[]> {
-  const { operations } = core.storage;
   const needs = needsOf(core);
-  const missing = [...await operations.missingPrivileges(needs)];
-  for (const { level, what, repair } of await operations.rowSecurity(needs)) {
+  const missing = [...await core.storage.missingPrivileges(needs)];
+  for (const { level, what, repair } of await core.storage.rowSecurity(needs)) {
     if (level === "fatal") missing.push({ what: `use every row (${what})`, remedy: `Run: ${repair};`, hides: true });
   }
   const now = missing.map(({ what }) => what).join("; ");

@@ -3,6 +3,7 @@ import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { rejectUnknownOptions } from "../../util/validation.ts";
 import { type Duration, longDuration } from "../../util/duration.ts";
 import { dateOf, type InstantLike, instantOf } from "../../util/instant.ts";
+import { successQueries } from "../../storage/sql/queries/successes.ts";
 
 /** A receiver with no recent success. */
 export interface QuietReceiver {
@@ -50,7 +51,7 @@ export async function quietReceivers(outbox: Outbox, options: QuietReceiversOpti
   const withinMs = within === undefined ? settings.retentionMs : longDuration(within, 1, "the option within");
   const asked = options.now === undefined ? clock.now() : instantOf(options.now, "the option now");
   signal?.throwIfAborted();
-  const { now, successes } = await storage.operations.lastSuccesses(registry.durableKeys, asked);
+  const { now, successes } = await storage.queries(successQueries).lastSuccesses(registry.durableKeys, asked);
   const since = now - BigInt(Math.round(withinMs * 1000));
   const last = new Map(successes.map(({ receiverKey, succeededAt }) => [receiverKey, succeededAt]));
   return registry.durableKeys.flatMap((receiverKey) => {

@@ -2,6 +2,7 @@ import { coreOf, type Outbox } from "../../core.ts";
 import { type OutboxHealth, outboxHealth, type ReceiverHealth } from "./health.ts";
 import { type InboxStatus, inboxStatuses } from "./inboxes.ts";
 import { listPauses, type Pause } from "../pause.ts";
+import { monitorQueries } from "./queries.ts";
 
 /** A receiver's counts, and whether it is failing or paused. */
 export interface ReceiverStatus extends ReceiverHealth {
@@ -23,7 +24,7 @@ export interface OutboxStatus extends OutboxHealth {
 export async function outboxStatus(outbox: Outbox): Promise<OutboxStatus> {
   const core = coreOf(outbox, "read the outbox's status");
   const health = await outboxHealth(outbox);
-  const failing = await core.storage.backlog.failing();
+  const failing = await core.storage.queries(monitorQueries).failing();
   const pauses = await listPauses(outbox);
   const receivers = health.receivers.map((one) => ({
     ...one,

@@ -1,5 +1,6 @@
 import type { Core } from "../../core.ts";
-import type { EndedRecord, EndedStatus } from "../../storage/contract/operations.ts";
+import { deliveryPageQueries, type EndedRecord } from "../../storage/sql/queries/delivery_pages.ts";
+import type { EndedStatus } from "../../storage/contract/states.ts";
 import { BATCH_ROWS, pagesOf, scansOf } from "./filters.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { unmask } from "./references.ts";
@@ -27,7 +28,7 @@ export async function* endedPages(
   for (const filter of scansOf(receivers, deliveryIds)) {
     const read = (last: EndedRecord | undefined) => {
       const after = last && { receiverKey: last.receiverKey, id: last.id };
-      return core.storage.operations.ended({ ...filter, status, after, limit: BATCH_ROWS });
+      return core.storage.queries(deliveryPageQueries).ended({ ...filter, status, after, limit: BATCH_ROWS });
     };
     for await (const rows of pagesOf(read, signal)) {
       yield rows.filter((row) =>

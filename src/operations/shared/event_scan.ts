@@ -1,8 +1,9 @@
 // Searches stored events. They have no index by name, key or time, because every index slows `fire`, so a search reads
 // a range of the primary key. Ids begin with the firing time, so a time range is a range of ids. Bulk operations split
 // the range into windows, each with a bounded number of events.
-import type { EventHeader, EventMatch, EventRange, StorageEventLog } from "../../storage/contract/event_log.ts";
-import { ALL_EVENTS } from "../../storage/sql/event_log.ts";
+import type { EventHeader, EventLog, EventMatch } from "../../storage/sql/queries/event_log.ts";
+import type { EventRange } from "../../storage/sql/dialect.ts";
+import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { type InstantLike, instantOf } from "../../util/instant.ts";
 import { lowestIdAt, requireEventId } from "../../util/uuid.ts";
 import { requireFlag } from "../../util/validation.ts";
@@ -53,7 +54,7 @@ export interface HeaderPage {
 
 /** Returns up to `limit` matches in the range, or among its first `window` events, and a cursor if more may match. */
 export async function scanEvents(
-  eventLog: StorageEventLog,
+  eventLog: EventLog,
   range: EventRange,
   match: EventMatch,
   { limit, window }: { readonly limit: number; readonly window: number | undefined },
@@ -77,7 +78,7 @@ export interface ScanLimits {
 
 /** Yields all matches of an ascending range, in id order. */
 export async function* scanPages(
-  eventLog: StorageEventLog,
+  eventLog: EventLog,
   range: EventRange,
   match: EventMatch,
   { last, signal, ...size }: ScanLimits,

@@ -11,6 +11,8 @@ import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { compareStrings } from "../../util/compare.ts";
 import { isEventId } from "../../util/uuid.ts";
+import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
+import { messageQueries } from "../messages/queries.ts";
 
 /** The options that take a masked value. */
 const FIELDS = ["key", "target", "actor", "correlationId"] as const;
@@ -53,7 +55,7 @@ export function messageReference({ consumer, messageId }: Pick<InboxMessage, "co
  * Their number is part of that, so that a reference never passes to another pause when one is removed.
  */
 export async function pausedTargets({ storage, clock }: Core, within?: StorageTransaction): Promise<PausedTarget[]> {
-  const { records } = await storage.pauses.read(clock.now(), within);
+  const { records } = await storage.queries(pauseQueries).read(clock.now(), within);
   const ofTargets = records.filter(({ target }) => target).sort((a, b) => compareStrings(a.name, b.name));
   return [...Map.groupBy(ofTargets, ({ sinceMs }) => sinceMs)].flatMap(([sinceMs, group]) =>
     group.map(({ target }, index) => ({ ...target!, rowId: `${PAUSE}/${sinceMs}-${index + 1}-${group.length}` }))
@@ -115,8 +117,9 @@ async function storedValue(
   const [consumer, messageId] = rowId.split("/").map(decodePart);
   if (field !== "key" || !consumer || !messageId) return null;
   const filter = { consumers: [consumer], messageIds: [messageId], limit: 1 };
-  const message = (await storage.inbox.dead(filter))[0] ?? (await storage.inbox.gaps(filter, clock.now()))[0] ??
-    (await storage.messageOrder.blocking(filter, clock.now()))[0];
+  const message = (await storage.queries(messageQueries).dead(filter))[0] ??
+    (await storage.queries(messageQueries).gaps(filter, clock.now()))[0] ??
+    (await storage.queries(messageQueries).blocking(filter, clock.now()))[0];
   return message?.key;
 }
 

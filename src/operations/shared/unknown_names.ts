@@ -9,6 +9,8 @@ import { setBounded } from "../../util/bounded_map.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { MAX_SUBJECTS } from "../../util/once.ts";
 import { stateOf } from "../../util/resettable_state.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+import { messageQueries } from "../messages/queries.ts";
 
 const log = logger(["operations"]);
 
@@ -44,12 +46,15 @@ export async function warnOfUnknownReceivers(
   found: readonly { readonly receiverKey: string }[],
   within?: StorageTransaction,
 ): Promise<void> {
-  const { applications, capabilities } = core.storage;
+  const { capabilities } = core.storage;
   const unchecked = takeUncheckedReceivers(core, keys).filter((key) => !found.some((row) => row.receiverKey === key));
   // A failed lookup would abort the caller's transaction, so it runs beside that, unless only one can be open.
   const isBeside = within !== undefined && !capabilities.singleWriter && capabilities.maxTransactions !== 1;
   const warning = warnUnlessKnown(operation, "receiver", unchecked, async () => {
-    const announcements = await applications.lastAnnouncements("relay", isBeside ? undefined : within);
+    const announcements = await core.storage.queries(applicationQueries).lastAnnouncements(
+      "relay",
+      isBeside ? undefined : within,
+    );
     return announcements.map(({ receiverKey }) => receiverKey);
   });
   // The transaction may hold the pool's last connection.
@@ -64,7 +69,12 @@ export async function warnOfUnknownConsumers(
   names: readonly string[] = [],
 ): Promise<void> {
   const unchecked = takeUnchecked(core, "consumer", names);
-  await warnUnlessKnown(operation, "consumer", unchecked, () => core.storage.applications.knownConsumers(unchecked));
+  await warnUnlessKnown(
+    operation,
+    "consumer",
+    unchecked,
+    () => core.storage.queries(messageQueries).knownConsumers(unchecked),
+  );
 }
 
 async function warnUnlessKnown(

@@ -1,5 +1,5 @@
 import type { Core } from "../../core.ts";
-import type { ChainEvent } from "../../storage/contract/samples.ts";
+import { type ChainEvent, summaryQueries } from "./queries.ts";
 import { maskEvents } from "../inspect/masks.ts";
 import { unmask } from "../shared/references.ts";
 
@@ -17,7 +17,10 @@ export async function causationTree(
   correlationId: string,
 ): Promise<{ roots: CausationNode[]; count: number; isPartial: boolean }> {
   const stored = await unmask(core, { correlationId }, "show a causation tree");
-  const events = await maskEvents(core, await core.storage.samples.chain(stored.correlationId, MAX_EVENTS + 1));
+  const events = await maskEvents(
+    core,
+    await core.storage.queries(summaryQueries).chain(stored.correlationId, MAX_EVENTS + 1),
+  );
   events.sort((a, b) => a.atMs - b.atMs || (a.id < b.id ? -1 : 1));
   const isPartial = events.splice(MAX_EVENTS).length > 0;
   const ids = new Set<string | null>(events.map(({ id }) => id));

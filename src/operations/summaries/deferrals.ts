@@ -3,9 +3,9 @@
  * shows them: a deferral uses no attempt, relays report no outage, and the receiver keeps starting deliveries.
  */
 import type { Core } from "../../core.ts";
-import type { PauseSnapshot } from "../../storage/contract/pauses.ts";
+import type { PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
-import type { DeferringDestination } from "../../storage/contract/waits.ts";
+import { type DeferringDestination, summaryQueries } from "./queries.ts";
 import { compareStrings } from "../../util/compare.ts";
 import { indexByTarget } from "../../delivery/pauses/periods.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
@@ -63,7 +63,7 @@ export async function deferredBacklogs(
     if (nowMs - sinceMs < BEHIND_AFTER_MS || isPaused(receiverKey, "")) continue;
     // An outage of some targets must not hide that others are throttled.
     const onlyRefusals = relays.some((relay) => reportsOutage(relay, receiverKey));
-    const destinations = (await core.storage.waits.deferringDestinations(receiverKey, limits))
+    const destinations = (await core.storage.queries(summaryQueries).deferringDestinations(receiverKey, limits))
       .filter(({ target }) => target !== ERASED_TEXT && !isPaused(receiverKey, target))
       .filter(({ errorName }) => !onlyRefusals || REFUSALS.has(errorName));
     if (destinations.length > 0) backlogs.push(summarize(receiverKey, destinations, nowMs));

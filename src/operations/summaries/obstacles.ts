@@ -3,6 +3,7 @@ import { describeUnhandled } from "../../retry/version_skew.ts";
 import { type LiveRelay, liveRelays, outagesOf } from "../monitor/workers.ts";
 import { type DeferredBacklog, deferredBacklogs } from "./deferrals.ts";
 import type { ReceiverSummary } from "./receivers.ts";
+import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
 
 /** Something outside the relays that a receiver's deliveries wait for. */
 export interface Obstacle {
@@ -28,7 +29,7 @@ export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummar
     failing > 0 && oldest !== null ? [{ receiverKey, sinceMs: oldest.sinceMs }] : []
   );
   const deferred = failing.length > 0
-    ? await deferredBacklogs(core, failing, relays, await core.storage.pauses.read(now))
+    ? await deferredBacklogs(core, failing, relays, await core.storage.queries(pauseQueries).read(now))
     : [];
   return { reported: reportedObstacles(withOwed, relays), deferred };
 }

@@ -1,11 +1,14 @@
 import type { Core } from "../../core.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
-import type { DeliverySample, QueueSample } from "../../storage/contract/samples.ts";
+import { type DeliverySample, summaryQueries } from "./queries.ts";
+import type { QueueSample } from "../../storage/sql/backend_queries/samples.ts";
 import { dateOf } from "../../util/instant.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
 import { maskBlockedKeys, maskPauses } from "../inspect/masks.ts";
 import { blockedKeys } from "../monitor/health.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
+import { successQueries } from "../../storage/sql/queries/successes.ts";
+import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
 
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
@@ -25,7 +28,7 @@ export interface ReceiverSummary extends QueueSample {
  * Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them.
  */
 export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
-  const queues = await core.storage.samples.queues(core.clock.now(), only);
+  const queues = await core.storage.queries(summaryQueries).queues(core.clock.now(), only);
   const allPauses = await maskPauses(core, await activePauses(core));
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
@@ -61,12 +64,12 @@ export function withGaps(summary: ReceiverSummary, gaps: readonly { receiverKey:
 
 /** A receiver's first owed deliveries. */
 export function nextDeliveries(core: Core, receiverKey: string): Promise<DeliverySample[]> {
-  return core.storage.samples.head(receiverKey, LISTED_ROWS, core.clock.now());
+  return core.storage.queries(summaryQueries).head(receiverKey, LISTED_ROWS, core.clock.now());
 }
 
 /** When a receiver last succeeded, even if that delivery was pruned. */
 export async function lastSuccessOf({ storage, clock }: Core, receiverKey: string): Promise<Date | undefined> {
-  const { successes: [last] } = await storage.operations.lastSuccesses([receiverKey], clock.now());
+  const { successes: [last] } = await storage.queries(successQueries).lastSuccesses([receiverKey], clock.now());
   return last && dateOf(last.succeededAt);
 }
 
@@ -77,7 +80,7 @@ export async function firstBlockedKeys(
 ): Promise<{ keys: { key: string; eventId: string; deliveryId?: string }[]; isPartial: boolean }> {
   const policy = core.registry.receivers.get(receiverKey)?.policy;
   const canBlock = policy?.ordered && policy.onDead === "block";
-  const keys = canBlock ? await core.storage.samples.blockedKeys(receiverKey, LISTED_ROWS + 1) : [];
+  const keys = canBlock ? await core.storage.queries(blockedKeyQueries).firstKeys(receiverKey, LISTED_ROWS + 1) : [];
   const isPartial = keys.splice(LISTED_ROWS).length > 0;
   const shown = await maskBlockedKeys(core, receiverKey, keys.map(({ key }) => key));
   return { keys: keys.map((row, index) => ({ ...row, key: shown[index]! })), isPartial };

@@ -1,6 +1,6 @@
 import { logger } from "../../util/log.ts";
 import type { Backend } from "../contract/backend.ts";
-import type { DatabaseFault, Workload } from "../contract/operations.ts";
+import type { DatabaseFault, Workload } from "../contract/access.ts";
 
 const log = logger(["storage"]);
 
@@ -51,10 +51,9 @@ export class DatabaseCheck {
   }
 
   async #findFaults(): Promise<void> {
-    const { operations } = this.#storage;
     const faults = [
-      ...await operations.rowSecurity(this.#workload),
-      ...await operations.laggingSequences(this.#workload),
+      ...await this.#storage.rowSecurity(this.#workload),
+      ...await this.#storage.laggingSequences(this.#workload),
     ].filter(({ level }) => level !== "info");
     for (const { level, what, repair } of faults) {
       if (this.#faults?.some((known) => known.what === what)) continue;

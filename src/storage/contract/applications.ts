@@ -1,6 +1,4 @@
 import type { Instant } from "../../util/instant.ts";
-import type { AnnouncedReceiver } from "./operations.ts";
-import type { StorageTransaction } from "./transaction.ts";
 
 /** The kind of declaration whose `lastSeen` moves only if its definition changes, and so says since when it holds. */
 export const LISTING = "listing";
@@ -60,20 +58,14 @@ export function isProfile<Row extends Declaration>(row: Row): row is Row & { rea
 /** When any release of an application last announced a receiver. */
 export type LastAnnouncement = Omit<AnnouncedReceiver, "release">;
 
-/** What the applications that use these tables have recorded about themselves. */
-export interface StorageApplications {
-  /** Stores an application's declarations, in place of those with the same kind and name. */
-  declare(app: string, declarations: readonly Declaration[], now?: Instant): Promise<void>;
-  /** Returns every application's declarations. */
-  declarations(route?: "relay" | "background", within?: StorageTransaction): Promise<DeclarationRecord[]>;
-  /**
-   * Returns one entry for each receiver of each application.
-   *
-   * @param route `"relay"` never waits for a connection that a receiver holds, but may have to open another
-   */
-  lastAnnouncements(route: "relay" | "background", within?: StorageTransaction): Promise<LastAnnouncement[]>;
-  /** Whether the table has a row. */
-  hasRows(table: "events" | "inbox" | "dead_messages"): Promise<boolean>;
-  /** Returns those of the consumers that have announced themselves, or have a message in the inbox or a dead one. */
-  knownConsumers(names: readonly string[]): Promise<string[]>;
+/** A receiver as a process has announced it. */
+export interface AnnouncedReceiver {
+  /** The receiver's key. */
+  readonly receiverKey: string;
+  /** The application that lists it. */
+  readonly app: string;
+  /** The application's release; empty without one. */
+  readonly release: string;
+  /** When it was announced last. */
+  readonly lastSeen: Instant;
 }

@@ -156,26 +156,6 @@ export interface DeliveryRecord {
   readonly lastError: string | null;
 }
 
-/** Backlog and failure counts, overall and per receiver. */
-export interface HealthRecord {
-  /** Due now or running: pending, failed and claimed rows that are not scheduled for later. */
-  readonly owed: number;
-  /** Owed, but scheduled for later. */
-  readonly scheduled: number;
-  /** Running: held by a live lease, or by a receiver's transaction. */
-  readonly claimed: number;
-  /** Owed under a lease that has lapsed. */
-  readonly lapsed: number;
-  /** Out of attempts, undecodable, or lapsed too often. */
-  readonly dead: number;
-  /** Addressed to a receiver that no process registers. */
-  readonly orphaned: number;
-  /** When the oldest owed row became owed, or null. */
-  readonly oldestOwedSince: Instant | null;
-  /** Receivers with anything owed or dead, most owed first. */
-  readonly receivers: readonly ReceiverHealthRecord[];
-}
-
 /** One receiver's backlog and failure counts. */
 export interface ReceiverHealthRecord {
   /** The receiver's key. */

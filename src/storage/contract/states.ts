@@ -57,3 +57,6 @@ export const MOVES: readonly Move[] = [
   { from: "orphaned", action: "replay", to: "pending" },
   { from: "cancelled", action: "replay", to: "pending" },
 ];
+
+/** Unsuccessful final statuses, which only an operator can change. */
+export type EndedStatus = "dead" | "orphaned" | "cancelled";

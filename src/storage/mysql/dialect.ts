@@ -16,11 +16,12 @@ import { isOfReceiver } from "../sql/fragments.ts";
 import { raw, type Sql } from "../sql/template.ts";
 import type { MysqlTables } from "./identifiers.ts";
 import { nameOfTable, OWN_DATABASE, ownTable } from "./own_database.ts";
-import { clock, escapedSql, integers, when } from "./escaped_sql.ts";
+import { clock, escapedSql, integers, micros, when } from "./escaped_sql.ts";
 import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./statements/fragments/lists.ts";
 import { candidateOf } from "./statements/fragments/order_keys.ts";
 import { isOwedToTarget } from "./statements/fragments/queues.ts";
 import { STANDBY_SERVER } from "./standby.ts";
+import { cleanupIndexes } from "./cleanup_indexes.ts";
 
 /** Takes the tables of a prefix. */
 export function mysqlDialect(tables: MysqlTables): Dialect {
@@ -70,6 +71,7 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
   }
 
   return {
+    ...cleanupIndexes(tables),
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
     leftJoinDeliveries: (event) =>
@@ -95,6 +97,9 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
     rowId: (id) => escapedSql`${BigInt(id)}`,
     opaque: (value) => escapedSql`${value}`,
 
+    micros: raw,
+    before: (time, ms) => escapedSql`(${time} - ${micros(ms)})`,
+    concat: (...parts) => escapedSql`concat(${parts})`,
     asText: raw,
     hex: (expression) => raw(`hex(${expression})`),
     isOneOf: (expression, list) => escapedSql`${raw(expression)} in (${list})`,
@@ -122,11 +127,18 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
         ${delivery}.order_key,
         left(${delivery}.order_key, char_length(${delivery}.order_key) - ${TARGET_SUFFIX_LENGTH})
       )`),
+    // The range holds all keys that continue with `#`, since `$` is the next character.
+    mayHaveKey(delivery, key) {
+      const queueKey = raw(`${delivery}.queue_key`);
+      return escapedSql`(${queueKey} = ${key} or ${queueKey} > ${key + "#"} and ${queueKey} < ${key + "$"})`;
+    },
 
     events: ({ above, below }, ids) =>
       escapedSql`${ids ? listedEvents(tables, "event", ids) : escapedSql`${events} event force index (primary)`}
         where event.id > ${above} and event.id < ${below}`,
     correlatedEvents: (id) => escapedSql`${events} event force index (correlation) where event.correlation_id = ${id}`,
+    causedEvents: (id, alias = "event") =>
+      escapedSql`${events} ${raw(alias)} force index (causation) where ${raw(alias)}.causation_id = ${id}`,
     owed,
     phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
     failures: (receiverKey) =>

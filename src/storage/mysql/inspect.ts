@@ -1,5 +1,5 @@
 import { text } from "../sql/columns.ts";
-import type { StoredColumn } from "../sql/foreign_data.ts";
+import type { StoredColumn } from "../sql/backend_queries/reads.ts";
 import type { Migration } from "../contract/storage.ts";
 import { existingObjects, objectsExpectedAfter } from "./migrations/schema_objects.ts";
 import { isDenied } from "./privileges.ts";

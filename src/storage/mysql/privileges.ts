@@ -1,5 +1,5 @@
 /** Finds the privileges that a relay lacks. The catalogue omits those that come from roles, so each one is tried. */
-import type { MissingPrivilege, RelayNeeds } from "../contract/operations.ts";
+import type { MissingPrivilege, RelayNeeds } from "../contract/access.ts";
 import { flag, text } from "../sql/columns.ts";
 import { errnoOf, NO_SUCH_TABLE } from "./drivers/errors.ts";
 import { OWN_DATABASE, ownTable } from "./own_database.ts";

@@ -3,27 +3,25 @@ import type { ReadRoute, Runner } from "../sql/runner.ts";
 import type { Connections, SessionKind } from "./connection/connections.ts";
 import { mysqlDialect } from "./dialect.ts";
 import { countReopen } from "./statements/reopen.ts";
-import { pruneQueries } from "./statements/prune.ts";
 import { select } from "./select.ts";
 import type { MysqlQueries } from "./session.ts";
 import { escapedSql, raw } from "./escaped_sql.ts";
 import type { MysqlTables } from "./identifiers.ts";
-import { backlogQueries } from "./statements/backlog.ts";
-import { cleanupQueries } from "./statements/cleanup.ts";
-import { erasureQueries } from "./statements/erasure.ts";
-import { inboxQueries } from "./statements/inbox.ts";
-import { limitQueries } from "./statements/limits.ts";
-import { messageQueries } from "./statements/messages.ts";
-import { blockedKeyQueries } from "./statements/blocked_keys.ts";
-import { lookupQueries } from "./statements/lookups.ts";
-import { successQueries } from "./statements/successes.ts";
-import { orphanQueries } from "./statements/orphans.ts";
-import { outboxQueries } from "./statements/queries.ts";
-import { relayQueries } from "./statements/relay.ts";
+import { backlogStatements } from "./statements/backlog.ts";
+import { erasureStatements } from "./statements/erasure.ts";
+import { inboxStatements } from "./statements/inbox.ts";
+import { limitStatements } from "./statements/limits.ts";
+import { messageStatements } from "./statements/messages.ts";
+import { blockedKeyStatements } from "./statements/blocked_keys.ts";
+import { successStatements } from "./statements/successes.ts";
+import { outboxStatements } from "./statements/queries.ts";
+import { relayStatements } from "./statements/relay.ts";
 import { runningAmong } from "./statements/fragments/running.ts";
-import { sampleQueries } from "./statements/samples.ts";
-import { strandedQueries } from "./statements/stranded.ts";
-import { targetQueries } from "./statements/targets.ts";
+import { sampleStatements } from "./statements/samples.ts";
+import { strandedStatements } from "./statements/stranded.ts";
+import { targetStatements } from "./statements/targets.ts";
+import { mysqlReads } from "./database_reads.ts";
+import { MysqlWrites } from "./writes.ts";
 
 /** The quick queries on which delivery depends, and which must not wait for receivers' transactions. */
 const ON_RELAY_POOL: ReadonlySet<keyof Queries> = new Set<keyof Queries>([
@@ -59,6 +57,8 @@ export function mysqlRunner(connections: Connections): Runner {
   const queries = mysqlQueries(connections.tables);
   return {
     dialect: mysqlDialect(connections.tables),
+    reads: mysqlReads(connections),
+    writes: new MysqlWrites(connections),
     on: (what, within) => ({
       run: async (name, args) =>
         await queries[name](connections.sessionOf(what, within, sessionKindOfQuery(name)), args),
@@ -87,22 +87,18 @@ function sessionKindOfRead(route: ReadRoute): SessionKind {
 /** All queries over the tables of a prefix. */
 function mysqlQueries(tables: MysqlTables): MysqlQueries<Queries> {
   return {
-    ...outboxQueries(tables),
-    ...successQueries(tables),
-    ...blockedKeyQueries(tables),
-    ...lookupQueries(tables),
+    ...outboxStatements(tables),
+    ...successStatements(tables),
+    ...blockedKeyStatements(tables),
     countReopen: async (session, { deliveries }) => [await countReopen(session, tables, deliveries)],
-    ...orphanQueries(tables),
-    ...sampleQueries(tables),
-    ...erasureQueries(tables),
-    ...strandedQueries(tables),
-    ...backlogQueries(tables),
-    ...limitQueries(tables),
-    ...relayQueries(tables),
-    ...targetQueries(tables),
-    ...inboxQueries(tables),
-    ...messageQueries(tables),
-    ...cleanupQueries(tables),
-    ...pruneQueries(tables),
+    ...sampleStatements(tables),
+    ...erasureStatements(tables),
+    ...strandedStatements(tables),
+    ...backlogStatements(tables),
+    ...limitStatements(tables),
+    ...relayStatements(tables),
+    ...targetStatements(tables),
+    ...inboxStatements(tables),
+    ...messageStatements(tables),
   };
 }

@@ -1,4 +1,4 @@
-import type { TableLock } from "../contract/waits.ts";
+import type { TableLock } from "../sql/backend_queries/reads.ts";
 import { isReadOnly } from "./drivers/errors.ts";
 import { TABLE_NAMES } from "./identifiers.ts";
 import { ownTable } from "./own_database.ts";

@@ -11,13 +11,14 @@ import {
   TARGET_SUFFIX_LENGTH,
 } from "../sql/dialect.ts";
 import { consumersOf, isOfReceiver } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/backend_queries/query.ts";
-import { raw, type Sql, sql, when } from "../sql/template.ts";
+import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import { receiversWith } from "./statements/fragments/deliveries.ts";
 import { isLockedByTransaction } from "./statements/fragments/leases.ts";
 import { candidateIdOf } from "./statements/fragments/order_keys.ts";
-import { AVOID_SORT, LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
+import { AVOID_SORT, isOneOf, LOW_ROW_ESTIMATE } from "./statements/fragments/planner.ts";
 import { STANDBY_SERVER } from "./statements/fragments/session.ts";
+import { cleanupIndexes } from "./cleanup_indexes.ts";
+import { clock, micros } from "./statements/fragments/time.ts";
 
 /** Takes the quoted name of a schema. */
 export function postgresDialect(owed: string): Dialect {
@@ -100,6 +101,7 @@ export function postgresDialect(owed: string): Dialect {
   }
 
   return {
+    ...cleanupIndexes(owed),
     table,
     perReceiver,
     leftJoinDeliveries: (event) =>
@@ -131,6 +133,9 @@ export function postgresDialect(owed: string): Dialect {
     rowId: (id) => sql`${id}::bigint`,
     opaque: (value) => sql`(select ${value})`,
 
+    micros,
+    before: (time, ms) => sql`(${time} - ${String(ms)}::float8 * interval '1 millisecond')`,
+    concat: (...parts) => sql`(${joined(parts, " || ")})`,
     asText: (expression) => raw(`${expression}::text`),
     hex: (expression) => raw(`encode(${expression}, 'hex')`),
     isOneOf,
@@ -173,6 +178,7 @@ export function postgresDialect(owed: string): Dialect {
         select * from correlated
       ) event
       where true`,
+    causedEvents: (id, alias = "event") => sql`${events} ${raw(alias)} where ${raw(alias)}.causation_id = ${id}`,
     owed: sql`${deliveries} delivery where delivery.completed_at is null`,
     phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
     failures(receiverKey) {
@@ -268,18 +274,6 @@ export function postgresDialect(owed: string): Dialect {
         order by delivery.receiver_key, delivery.status, delivery.id
         limit ${limit}`,
   };
-}
-
-/** Unlike `clock_timestamp()`, this is constant within a statement, so index conditions can use it. */
-function clock(now: Now): Sql {
-  return now === null || now === undefined ? raw("statement_timestamp()") : sql`${now}`;
-}
-
-/** The list is sent as JSON text, which every driver passes on unchanged. */
-function isOneOf(expression: string | Sql, list: List, type: "text" | "bigint" | "uuid" = "text"): Sql {
-  return sql`${raw(expression)} = any(array(
-    select listed.item::${raw(type)} from json_array_elements_text(${JSON.stringify(list)}::json) listed(item)
-  ))`;
 }
 
 function bytewise(expression: string): Sql {

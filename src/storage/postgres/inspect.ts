@@ -2,11 +2,10 @@ import type { Instant } from "../../util/instant.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
 import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
 import { text } from "../sql/columns.ts";
-import type { StoredColumn } from "../sql/foreign_data.ts";
+import type { DatabaseFacts, StoredColumn } from "../sql/backend_queries/reads.ts";
 import { Reader } from "../sql/reader.ts";
 import type { Runner } from "../sql/runner.ts";
 import { sql } from "../sql/template.ts";
-import type { Inspection } from "../contract/operations.ts";
 import type { Migration } from "../contract/storage.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -23,7 +22,7 @@ export async function inspect(
   schema: string,
   migrations: readonly Migration[],
   now: Instant | undefined,
-): Promise<Omit<Inspection, "owed" | "announced">> {
+): Promise<DatabaseFacts> {
   const run: Run = (statement, parameters) =>
     connections.onWorkPool("inspect the database", statement, parameters, connections.longTimeoutMs);
   const [server] = await query(run, statements.currentTime, { now });
@@ -34,9 +33,11 @@ export async function inspect(
 
   const expected = expectedOf(migrations);
   const existing = new Set(objects.map(({ label }) => label));
+  const missing = expected.filter((label) => !existing.has(label));
   return {
     now: server!.now,
-    missing: expected.filter((label) => !existing.has(label)),
+    missing,
+    canReadQueues: !missing.some((part) => /^(table|column) (deliveries|events|receivers)\b/.test(part)),
     invalidIndexes: objects.filter(({ isUsable }) => !isUsable).map(({ label }) => label.replace("index ", "")).sort(),
     withoutReplicaIdentity: withoutReplicaIdentity
       // The schema may also hold the application's tables.
@@ -63,7 +64,7 @@ export function expectedOf(migrations: readonly Migration[]): string[] {
  * Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema.
  */
 export async function storedColumns(
-  runner: Runner,
+  runner: Pick<Runner, "dialect" | "session">,
   ownSchema: string,
   migrations: readonly Migration[],
 ): Promise<StoredColumn[]> {

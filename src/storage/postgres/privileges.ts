@@ -1,4 +1,4 @@
-import type { MissingPrivilege, RelayNeeds, Workload } from "../contract/operations.ts";
+import type { MissingPrivilege, RelayNeeds, Workload } from "../contract/access.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Grants } from "./roles.ts";

@@ -5,7 +5,7 @@
  * The check reads none of our rows. It lists the policies' conditions from the catalogue, evaluates each on a made-up
  * row, and combines the results as Postgres does.
  */
-import type { DatabaseFault, Workload } from "../contract/operations.ts";
+import type { DatabaseFault, Workload } from "../contract/access.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";
 import { isStatementError } from "./drivers/errors.ts";

@@ -31,6 +31,10 @@ import { type PostgresStatement, query } from "./statements/statement.ts";
 import { type Statements, statementsOf } from "./statements/statements.ts";
 import { TablePlans } from "./table_plans.ts";
 import { asPostgres } from "./transaction.ts";
+import type { DatabaseReads } from "../sql/backend_queries/reads.ts";
+import type { LockingWrites } from "../sql/backend_queries/writes.ts";
+import { postgresReads } from "./database_reads.ts";
+import { PostgresWrites } from "./writes.ts";
 
 /** Runs statements on the right pool and translates their errors. It also binds the shared queries. */
 export class PostgresRunner implements Runner {
@@ -39,6 +43,8 @@ export class PostgresRunner implements Runner {
   /** `statements`, with cached plans for lookups in the inbox once that is large. */
   readonly inboxPlans: TablePlans<Statements>;
   readonly dialect: Dialect;
+  readonly reads: DatabaseReads;
+  readonly writes: LockingWrites;
   readonly #missingMigrations: () => Promise<Error | undefined>;
 
   /** @param missingMigrations resolves to the error to throw if any migration is pending */
@@ -55,6 +61,8 @@ export class PostgresRunner implements Runner {
       ...messageStatements(owed, file),
     }));
     this.dialect = postgresDialect(owed);
+    this.reads = postgresReads(this, connections, this.statements, schema);
+    this.writes = new PostgresWrites(this, connections, this.statements, schema);
     this.#missingMigrations = missingMigrations;
   }
 

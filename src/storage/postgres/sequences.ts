@@ -1,4 +1,4 @@
-import type { DatabaseFault, Workload } from "../contract/operations.ts";
+import type { DatabaseFault, Workload } from "../contract/access.ts";
 import type { NoArguments } from "../sql/statement.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Run } from "./drivers/client.ts";

@@ -4,13 +4,17 @@ import { Reader } from "../sql/reader.ts";
 import type { Runner } from "../sql/runner.ts";
 import { sql } from "../sql/template.ts";
 import type { Migration } from "../contract/storage.ts";
-import type { TableLock } from "../contract/waits.ts";
+import type { TableLock } from "../sql/backend_queries/reads.ts";
 
 /**
  * Lists the locks that block writes, from the catalogue. A lock that is only requested counts too, because later
  * statements queue behind it. So does the lock that `reindex` takes on an index, which every query's planning opens.
  */
-export function tableLocks(runner: Runner, schema: string, migrations: readonly Migration[]): Promise<TableLock[]> {
+export function tableLocks(
+  runner: Pick<Runner, "dialect" | "session">,
+  schema: string,
+  migrations: readonly Migration[],
+): Promise<TableLock[]> {
   const tables = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES];
   return new Reader(runner, "inspect the database").rows({
     sql: (columns) =>

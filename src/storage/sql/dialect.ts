@@ -2,10 +2,10 @@
  * What differs between the backends in the reads that `Reader` runs: how an expression is spelled, and how rows are
  * reached through an index. Each backend's `dialect.ts` implements this.
  */
-import type { EventRange } from "../contract/event_log.ts";
-import type { EndedStatus, FailedRecord } from "../contract/operations.ts";
+import type { EndedStatus } from "../contract/states.ts";
 import type { List, Now, Optional } from "./backend_queries/query.ts";
 import type { Scalar, Sql } from "./template.ts";
+import type { Instant } from "../../util/instant.ts";
 
 /** The groups in which deliveries that have not succeeded are indexed. `owed` covers every unfinished status. */
 export type Phase = "owed" | "dead" | "orphaned" | "cancelled";
@@ -56,10 +56,14 @@ export interface KeysOfTarget {
 }
 
 /** A position in claim order. */
-export type QueuePosition = Pick<FailedRecord, "receiverKey" | "availableAt" | "id">;
+export interface QueuePosition {
+  readonly receiverKey: string;
+  readonly availableAt: Instant;
+  readonly id: string;
+}
 
 /** The parts from which the shared reads are built. */
-export interface Dialect extends Values, Expressions, RowSources, Pages {
+export interface Dialect extends Values, Expressions, RowSources, Pages, CleanupIndexes {
   /** A table's name, with its schema or prefix. */
   table(name: Table): Sql;
   /**
@@ -104,6 +108,12 @@ interface Values {
 
 /** The first argument of each is trusted SQL: an expression, or the alias of a row. Any others are values. */
 interface Expressions {
+  /** A time as microseconds since 1970. */
+  micros(time: string | Sql): Sql;
+  /** The time that many milliseconds earlier. */
+  before(time: Sql, ms: number): Sql;
+  /** Joins texts and integers into a text. Null if any is null. */
+  concat(...parts: readonly Sql[]): Sql;
   /** Converts a UUID to text. */
   asText(expression: string): Sql;
   /** Converts bytes to hexadecimal text. */
@@ -132,6 +142,8 @@ interface Expressions {
   endedStatus(delivery: string): Sql;
   /** A delivery's ordering key as the application gave it; see `TARGET_SUFFIX_LENGTH`. */
   keyWithoutTarget(delivery: string): Sql;
+  /** Narrows `blocking` to the index range of one key, for any target. Absent if the index has no such range. */
+  mayHaveKey?(delivery: string, key: string): Sql;
   /** A number that sorts events in the order of writing. Absent if `recorded_at` is precise enough for that. */
   writePosition?(event: string): Sql;
 }
@@ -148,6 +160,7 @@ export type Table =
   | "declarations"
   | "heartbeats"
   | "pauses"
+  | "receiver_limits"
   | "inbox"
   | "ranks"
   | "dead_messages"
@@ -170,6 +183,8 @@ interface RowSources {
   events(range: EventRange, ids?: List): Sql;
   /** Each `event` that stores this correlation id. Only its `id` may be read. */
   correlatedEvents(correlationId: string): Sql;
+  /** Each event, by default as `event`, whose `causation_id` is this text. */
+  causedEvents(causationId: Sql, alias?: string): Sql;
   /** Each `delivery` that has not ended. */
   readonly owed: Sql;
   /**
@@ -207,7 +222,7 @@ interface RowSources {
   /** Each owed `message` that blocks one key, with an `order by` of due time and id. */
   messagesOfKey(consumer: string, key: string): Sql;
   /** Each row of a table as `alias`, for a read that sorts by the primary key. */
-  inKeyOrder(table: "deliveries" | "dead_messages" | "heartbeats", alias: string): Sql;
+  inKeyOrder(table: "events" | "deliveries" | "dead_messages" | "heartbeats", alias: string): Sql;
   /** Each row of any consumer, as `alias`, that meets a condition on its `message_id` or, in `ranks`, its `key`. */
   ofEachConsumer(table: "inbox" | "dead_messages" | "ranks", alias: string, condition: Sql): Sql;
 }
@@ -221,4 +236,80 @@ interface Pages {
   queuePage(source: Sql, page: Page<QueuePosition>): Sql;
   /** A page of the deliveries that ended in this status, sorted by receiver and id. */
   endedPage(status: EndedStatus, page: Page<Omit<QueuePosition, "availableAt">>): Sql;
+}
+
+/** A range of the events' primary key. Both bounds are exclusive UUIDs. */
+export interface EventRange {
+  /** The lower bound. */
+  readonly above: string;
+  /** The upper bound. */
+  readonly below: string;
+  /** The order of ids. */
+  readonly order: "asc" | "desc";
+}
+
+/** The retention rule under which an event is pruned. */
+export type PruneRule =
+  /** `deleteWhen: "succeeded"`, and every delivery succeeded. */
+  | "succeeded"
+  /** `deleteWhen: "settled"`, and nothing owed. */
+  | "settled"
+  /** The event's own retention has expired and nothing is owed. Also covers all partly pruned events. */
+  | "own"
+  /** The default retention applies and has expired, and nothing is owed. */
+  | "ordinary";
+
+/** A delivery's place in the indexes of ordered deliveries. */
+export interface OrderPosition {
+  readonly receiverKey: string;
+  readonly orderKey: string;
+  readonly id: string;
+}
+
+/** The ordered deliveries that can hold up their key: the owed ones, and the dead ones that it has not passed. */
+export const ORDER_PHASES = ["owed", "blocking"] as const;
+
+/** Limits a `RetentionScan`. */
+export interface RetentionBounds {
+  readonly now: Now;
+  /** The time before which the default retention has ended. */
+  readonly cutoff: Sql;
+  /** Starts after the event with these values; see `RetentionScan`. `time` is ignored if the scan has none. */
+  readonly after?: { readonly time: Instant; readonly row: string } | undefined;
+}
+
+/** One range of the index that serves a retention rule. */
+export interface RetentionScan {
+  /**
+   * A row source of each `event` that the rule may apply to. For `own`, that is each whose own retention has ended. For
+   * `ordinary`, it may include events that are newer or have a retention of their own.
+   */
+  readonly source: Sql;
+  /** The columns of the index, for `order by`. */
+  readonly order: Sql;
+  /** The microseconds by which the index sorts those events. Absent if it sorts them by `row` alone. */
+  readonly time?: Sql;
+  /** What identifies an event in the index. */
+  readonly row: Sql;
+}
+
+/** A table of deliveries. */
+export interface DeliveryTable {
+  /** The table as `delivery`, without a `where` clause, for a read by `event_id`. */
+  readonly byEvent: Sql;
+  /** When a `delivery` of it ended, or null. */
+  readonly endedAt: Sql;
+}
+
+/** The indexes through which expired rows are found. */
+export interface CleanupIndexes {
+  retentionScan(rule: PruneRule, bounds: RetentionBounds): RetentionScan;
+  /** A row source of each `event` that has a retention of its own, and the indexed microseconds at which that ends. */
+  readonly ownRetention: { readonly source: Sql; readonly expiry: Sql };
+  /** The first holds every delivery that has not succeeded. Postgres moves successes to a second one. */
+  readonly deliveryTables: readonly [DeliveryTable, ...DeliveryTable[]];
+  /** The text after `from`, with its `order by`, of each `delivery` in a phase that follows a position. */
+  inKeyQueues(phase: typeof ORDER_PHASES[number], after: OrderPosition): Sql;
+  /** Whether a row of `pauses` is that of a fan-out target. */
+  isPauseOfTarget(pause: string): Sql;
 }

@@ -1,9 +1,9 @@
 /** SQL that several reads share. An argument called `delivery` or `row` is the alias of a row. */
-import type { DeliveryMatch } from "../contract/event_log.ts";
 import { validIds } from "../contract/keys.ts";
-import type { Dialect } from "./dialect.ts";
+import type { Dialect, EventRange } from "./dialect.ts";
 import type { Now, Optional } from "./backend_queries/query.ts";
 import { raw, type Sql, sql, when } from "./template.ts";
+import type { Instant } from "../../util/instant.ts";
 
 /** When a delivery became due: when it became owed, or at its due time if that is later. */
 export function dueSince(delivery: string): Sql {
@@ -86,3 +86,36 @@ export function consumersOf(table: Sql): Sql {
     )
     select consumers.consumer from consumers`;
 }
+
+/** Whether an owed message is a gap: its claim expired without an outcome, so its work may or may not have run. */
+export function isGap(db: Dialect, message: string, now?: Instant): Sql {
+  return sql`${raw(message)}.status = 'claimed' and ${hasNoLiveLease(db, message, now)}`;
+}
+
+/** Whether an event may get deliveries. Pruning and erasure mark an event with a negative retention when they begin. */
+export function isIntact(event: string): Sql {
+  return raw(`coalesce(${event}.retention_seconds, 0) >= 0`);
+}
+
+/** Selects deliveries to count. Without either list of ids, only owed deliveries match. */
+export interface DeliveryMatch {
+  /** Only these receivers. */
+  readonly receiverKeys?: readonly string[] | undefined;
+  /** Only this fan-out target. */
+  readonly target?: string | undefined;
+  /** Only these events. */
+  readonly eventIds?: readonly string[] | undefined;
+  /** Only events with this name. */
+  readonly eventName?: string | undefined;
+  /** Only events with this key. */
+  readonly eventKey?: string | undefined;
+  /** Only these deliveries. */
+  readonly deliveryIds?: readonly string[] | undefined;
+}
+
+/** The range of all events, oldest first. */
+export const ALL_EVENTS: EventRange = {
+  above: "00000000-0000-0000-0000-000000000000",
+  below: "ffffffff-ffff-ffff-ffff-ffffffffffff",
+  order: "asc",
+};

@@ -27,7 +27,12 @@ export class Reader {
    * @param what completes "Cannot ..." in an error
    * @param within runs the reads in this transaction
    */
-  constructor(runner: Runner, what: string, route: ReadRoute = "work", within?: StorageTransaction) {
+  constructor(
+    runner: Pick<Runner, "dialect" | "session">,
+    what: string,
+    route: ReadRoute = "work",
+    within?: StorageTransaction,
+  ) {
     this.#dialect = runner.dialect;
     this.#session = runner.session(what, route, within);
   }

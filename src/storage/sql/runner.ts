@@ -1,10 +1,13 @@
-/** What the code in this folder needs from a backend. It never asks which backend it has. */
+/** What a set of queries needs from a backend; see `Backend.queries`. It never asks which backend it has. */
+
 import type { StorageTransaction } from "../contract/transaction.ts";
 import type { ColumnsOf } from "./columns.ts";
 import type { Dialect } from "./dialect.ts";
 import type { Queries, QueryName } from "./backend_queries/all.ts";
 import type { Now } from "./backend_queries/query.ts";
 import type { Sql } from "./template.ts";
+import type { DatabaseReads } from "./backend_queries/reads.ts";
+import type { LockingWrites } from "./backend_queries/writes.ts";
 
 /** Runs queries for one operation. */
 export interface QueryRunner {
@@ -59,6 +62,8 @@ export interface Runner {
   on(what: string, within?: StorageTransaction): QueryRunner;
   /** Like `on`, for the reads that are written once. */
   session(what: string, route: ReadRoute, within?: StorageTransaction): ReadSession;
+  readonly reads: DatabaseReads;
+  readonly writes: LockingWrites;
 }
 
 /**

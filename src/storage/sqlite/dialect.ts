@@ -11,14 +11,15 @@ import {
   TARGET_SUFFIX_LENGTH,
 } from "../sql/dialect.ts";
 import { consumersOf } from "../sql/fragments.ts";
-import type { List, Now } from "../sql/backend_queries/query.ts";
+import type { List } from "../sql/backend_queries/query.ts";
 import { joined, raw, type Sql, sql, when } from "../sql/template.ts";
 import type { Names } from "./identifiers.ts";
 import { HAS_ENDED } from "./statements/fragments/deliveries.ts";
 import { candidateOf, keyOf } from "./statements/fragments/ordering.ts";
 import { receiversWith } from "./statements/fragments/receivers.ts";
-import { CLOCK } from "./statements/fragments/time.ts";
+import { clock, microseconds } from "./statements/fragments/time.ts";
 import { tablesOf } from "./statements/tables.ts";
+import { cleanupIndexes } from "./cleanup_indexes.ts";
 
 /** The row sources from which a page is read. */
 interface PageSources {
@@ -124,6 +125,7 @@ export function sqliteDialect(names: Names): Dialect {
   }
 
   return {
+    ...cleanupIndexes(tables),
     table,
     perReceiver: (phases, select) => select(phases === "owed" ? owed : deadOrOrphaned),
     leftJoinDeliveries: (event) =>
@@ -141,6 +143,9 @@ export function sqliteDialect(names: Names): Dialect {
     rowId,
     opaque: (value) => sql`${value}`,
 
+    micros: raw,
+    before: (time, ms) => sql`(${time} - ${microseconds(ms)})`,
+    concat: (...parts) => sql`(${joined(parts, " || ")})`,
     asText: raw,
     hex: (expression) => raw(`hex(${expression})`),
     isOneOf,
@@ -172,6 +177,7 @@ export function sqliteDialect(names: Names): Dialect {
         ? sql`${events} event where +event.id > ${above} and +event.id < ${below} and ${isOneOf("event.id", ids)}`
         : sql`${events} event where event.id > ${above} and event.id < ${below}`,
     correlatedEvents: (id) => sql`${events} event where event.correlation_id = ${id}`,
+    causedEvents: (id, alias = "event") => sql`${events} ${raw(alias)} where ${raw(alias)}.causation_id = ${id}`,
     owed,
     phaseEntries,
     // Listing the receivers lets SQLite seek each one's dead and orphaned rows, and skip its cancelled ones.
@@ -241,10 +247,6 @@ export function sqliteDialect(names: Names): Dialect {
         order: raw("delivery.receiver_key, delivery.status, delivery.id"),
       }, page),
   };
-}
-
-function clock(now: Now): Sql {
-  return now === null || now === undefined ? raw(CLOCK) : sql`${now}`;
 }
 
 function rowId(id: string): Sql {

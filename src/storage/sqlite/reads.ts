@@ -38,9 +38,10 @@ function selectAsJson<Row>(read: Read<Row>): Sql {
   return read.sql(sql`json_array(${joined(values, ", ")}) as row`);
 }
 
-function bound(select: Sql): Statement {
+/** A statement with a parameter for each of its values. */
+export function bound(statement: Sql): Statement {
   const args: Value[] = [];
-  const text = select.render((value) => {
+  const text = statement.render((value) => {
     args.push(driverValueOf(value));
     return `?${args.length}`;
   });

@@ -17,14 +17,23 @@ import { readSessionOn } from "./reads.ts";
 import { IS_FILE_HELD } from "./statements/fragments/leases.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import { SqliteTransaction } from "./transaction.ts";
+import type { DatabaseReads } from "../sql/backend_queries/reads.ts";
+import type { LockingWrites } from "../sql/backend_queries/writes.ts";
+import type { Backend } from "../contract/backend.ts";
+import { sqliteReads } from "./database_reads.ts";
+import { SqliteWrites } from "./writes.ts";
 
 /** Runs the shared queries on SQLite. Only writes take the lock. */
 export class SqliteRunner implements Runner {
   readonly dialect: Dialect;
+  readonly reads: DatabaseReads;
+  readonly writes: LockingWrites;
   readonly #database: Database<unknown>;
 
-  constructor(database: Database<unknown>) {
+  constructor(database: Database<unknown>, transaction: Backend["transaction"]) {
     this.dialect = sqliteDialect(database.names);
+    this.reads = sqliteReads(database);
+    this.writes = new SqliteWrites(this, database, transaction);
     this.#database = database;
   }
 

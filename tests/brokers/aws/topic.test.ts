@@ -29,6 +29,8 @@ import { waitFor } from "../../support/wait_for.ts";
 import { consumeNumbers } from "../consume_numbers.ts";
 import { brokerSuite, message, send, worker } from "../suite.ts";
 import { awsError, AwsFixture, clientsAt, intercept } from "./fixture.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { messageOrderQueries } from "../../../src/storage/sql/queries/message_order.ts";
 
 const moto = await startMoto();
 const { skip } = moto;
@@ -501,11 +503,14 @@ describe("consuming from SQS", { skip }, () => {
       snsBroker(place.sns, { topicArn }),
       message({ event_id: id, payload: 7 }, { id, topic: "order.refunded" }),
     );
-    const counts = await runUntil(older, async () => (await storage.inbox.health())[0]?.parked === 1);
+    const counts = await runUntil(
+      older,
+      async () => (await storage.queries(monitorQueries).inboxHealth())[0]?.parked === 1,
+    );
     assert.equal(counts.ignored, 0);
     const [parked] = await backendOf(storage).inbox.find("billing", [id]);
     // Skips the wait for another release.
-    await backendOf(storage).messageOrder.reschedule(parked!, null);
+    await backendOf(storage).queries(messageOrderQueries).reschedule(parked!, null);
     await runUntil(newer, () => refunds.length > 0);
     assert.deepEqual(refunds, [7]);
   });

@@ -12,6 +12,7 @@ import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgr
 import { startPgbouncer } from "../../support/pgbouncer.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -95,7 +96,7 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
           await waitFor(() => deaf().length > 0, { what: "the warning" });
           const texts = Object.values(hostileTexts);
           const ids = await outbox.transaction((tx) => fireAll(tx, texts.map((text) => Placed({ text }))));
-          await waitFor(async () => (await storage.health()).owed === 0, {
+          await waitFor(async () => (await storage.queries(monitorQueries).health()).owed === 0, {
             what: "all to be paid",
           });
           assert.deepEqual([...ran].sort(), [...texts].sort());

@@ -10,6 +10,8 @@ import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { Booked, Placed, startConsumer, untilWarned, warnings } from "./application.ts";
 import { OWN_POOLS, Primary } from "./primary.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const REFUSED = /waits for a synchronous standby; bring the standby back/;
 
@@ -108,8 +110,8 @@ describe("a commit that waits for the standby beyond its deadline", () => {
       await outbox.transaction((tx) => runOn(tx.client, "select 'the application can still read'"));
       await assert.rejects(deliverPending(outbox), REFUSED);
       await assert.rejects(storage.inbox.announce("billing", [{ topic: Placed.name, version: 1 }]), REFUSED);
-      await assert.rejects(storage.operations.rememberSuccesses!(), REFUSED);
-      assert.equal((await storage.health()).receivers[0]?.owed, 1);
+      await assert.rejects(storage.queries(successQueries).rememberSuccesses(), REFUSED);
+      assert.equal((await storage.queries(monitorQueries).health()).receivers[0]?.owed, 1);
 
       await storage.close();
       await primary.untilCommitWaits();

@@ -67,7 +67,7 @@ describe("the catalogue as AsyncAPI 3.0", () => {
   });
 
   it("is valid for the example shop", () => {
-    const storage = { claim: nothing, close: nothing } as unknown as Storage;
+    const storage = { [isBackend]: true } as unknown as Storage;
     assertValid(JSON.parse(renderCatalogue(catalogue(shop(storage)), "asyncapi")));
   });
 

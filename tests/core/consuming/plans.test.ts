@@ -5,6 +5,8 @@ import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import { aMessage } from "../../suite/storage/samples.ts";
 import { libsqlPlansOf, type StorageCall } from "../../support/sent_statements.ts";
 import { GivenFile } from "../storage/sqlite/given.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
+import { messageOrderQueries } from "../../../src/storage/sql/queries/message_order.ts";
 
 const CLAIM = { consumer: "billing", worker: "w", limit: 10, leaseMs: 60_000, outside: false };
 
@@ -21,7 +23,7 @@ function callsOn(fence: Fence): Record<string, [call: StorageCall, index: RegExp
       (storage) => storage.transaction((tx) => storage.inbox.markStale(tx, aMessage("1"))),
       /INDEX sqlite_autoindex_owed_inbox/,
     ],
-    gaps: [({ inbox }) => inbox.gaps({ limit: 10 }), /INDEX owed_inbox_owed/],
+    gaps: [(storage) => storage.queries(messageQueries).gaps({ limit: 10 }), /INDEX owed_inbox_owed/],
   };
 }
 
@@ -57,7 +59,7 @@ describe("an inbox on libSQL", () => {
       select 'billing', n, 'blocked', 1, 1, 1, 5, 'parked' from n`);
     const calls: StorageCall[] = [
       (storage) => storage.transaction((tx) => storage.inbox.begin(tx, { ...aMessage("new"), key: "free" }, 1_000)),
-      (storage) => backendOf(storage).messageOrder.first({ consumer: "billing", key: "free" }),
+      (storage) => backendOf(storage).queries(messageOrderQueries).first({ consumer: "billing", key: "free" }),
     ];
     for (const statistics of ["select 'none'", "analyze"]) {
       await client.execute(statistics);

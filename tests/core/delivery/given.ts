@@ -17,12 +17,19 @@ import { Liveness } from "../../../src/util/liveness.ts";
 import { WriteOutage } from "../../../src/util/write_outage.ts";
 import { WriteProbe } from "../../../src/delivery/attempt/write_probe.ts";
 import { RequestWatch } from "../../../src/storage/connection/own_requests.ts";
+import { fakeQueries } from "../../support/changed_storage.ts";
 
 /** A core for unit tests, with only the given storage methods. */
 export function coreOf(storage: Partial<Backend>, settings: Settings = {}, options: ReceiverOptions = {}): Core {
   const reserve = receiver(event("orders.placed"), "stock.reserve", () => {}, options);
   const source = {
-    storage: { name: "fake", ...storage } as Backend,
+    storage: {
+      name: "fake",
+      queries: fakeQueries(),
+      standby: { wasWaiting: () => false },
+      mayHideEvents: () => Promise.resolve(true),
+      ...storage,
+    } as Backend,
     registry: buildRegistry([reserve], []),
     settings: resolveSettings(settings),
     clock: systemClock,

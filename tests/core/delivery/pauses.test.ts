@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { PauseCache } from "../../../src/delivery/pauses/pause_cache.ts";
 import { pausedBetween, periodsAfter } from "../../../src/delivery/pauses/periods.ts";
-import type { PauseRecord, PauseSnapshot } from "../../../src/storage/contract/pauses.ts";
+import { pauseQueries, type PauseRecord, type PauseSnapshot } from "../../../src/storage/sql/queries/pauses.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { coreOf } from "./given.ts";
+import { fake, fakeQueries } from "../../support/changed_storage.ts";
 
 const PAUSE: PauseRecord = {
   scope: "receiver",
@@ -23,7 +24,7 @@ function cacheWithManualReads() {
   const reads: PromiseWithResolvers<PauseSnapshot>[] = [];
   const read = () => reads[reads.push(Promise.withResolvers()) - 1]!.promise;
   const clock = new ManualClock();
-  const core = coreOf({ pauses: { read, compareAndSet: () => Promise.resolve(false) } });
+  const core = coreOf({ queries: fakeQueries(fake(pauseQueries, { read })) });
   return { reads, clock, cache: new PauseCache({ ...core, clock }) };
 }
 

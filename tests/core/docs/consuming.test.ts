@@ -14,6 +14,7 @@ import { writeModule } from "../../support/doc_module.ts";
 import { readText } from "../../support/source_files.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const GUIDE = "docs/messaging/consuming.md";
 const DAY_MICROS = 86_400_000_000;
@@ -115,9 +116,12 @@ describe("a cancellation that overtakes its order", () => {
     assert.deepEqual(await retryParked(shipping, { limit: 1 }), ["parked"]);
     await database.passDays(2);
     assert.deepEqual(await retryParked(shipping, { limit: 1 }), ["dead"]);
-    assert.deepEqual((await backendOf(database.storage).inbox.dead({ limit: 10 })).map(({ reason }) => reason), [
-      "givenUp",
-    ]);
+    assert.deepEqual(
+      (await backendOf(database.storage).queries(messageQueries).dead({ limit: 10 })).map(({ reason }) => reason),
+      [
+        "givenUp",
+      ],
+    );
   });
 });
 

@@ -2,11 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { upkeepOf } from "../../../src/maintenance/tasks.ts";
 import { Upkeep } from "../../../src/maintenance/upkeep.ts";
-import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
 import { ManualClock } from "../../../src/testing/manual_clock.ts";
 import { realTimers, timersOf } from "../../../src/util/clock.ts";
 import { coreOf } from "../delivery/given.ts";
 import { turn } from "../../support/wait_for.ts";
+import { fake, fakeQueries } from "../../support/changed_storage.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
 
 describe("upkeep", () => {
   const { signal } = new AbortController();
@@ -56,13 +59,19 @@ describe("upkeep", () => {
     it(`a relay that is idle at 0, 30, 60, 90, 120 prunes at 60 and 120, ${fails ? "though it fails" : "once"}`, async () => {
       let now = 0;
       const swept: number[] = [];
-      const operations = {
+      const pruning = fake(pruneQueries, {
+        pruneTargets: () => Promise.resolve(0),
         prune: ({ rule }) => {
           if (rule === "succeeded") swept.push(now / 1000);
           return fails ? Promise.reject(new Error("down")) : Promise.resolve({ events: 0, deliveries: 0, next: null });
         },
-      } as Partial<StorageOperations> as StorageOperations;
-      const { clock, ...core } = coreOf({ operations });
+      });
+      const none = () => Promise.resolve([]);
+      const others = [
+        fake(cancelQueries, { pruneCancellations: () => Promise.resolve() }),
+        fake(erasureQueries, { erasedEvents: none }),
+      ];
+      const { clock, ...core } = coreOf({ queries: fakeQueries(pruning, ...others) });
       const upkeep = upkeepOf({ ...core, clock: { ...clock, monotonic: () => now } }, "idle", signal);
       for (now of [0, 30_000, 60_000, 90_000, 120_000]) await upkeep.runDue();
       assert.deepEqual(swept, [60, 120]);

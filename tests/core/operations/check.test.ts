@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { databaseFindings } from "../../../src/operations/checks/database.ts";
 import { readText, sourceFiles } from "../../support/source_files.ts";
-import type { Inspection } from "../../../src/storage/contract/operations.ts";
+import type { Inspection } from "../../../src/operations/checks/queries.ts";
 
 const minutes = (count: number) => count * 60_000;
 const at = Date.UTC(2030, 0, 1);
 const well: Inspection = {
   now: BigInt(at) * 1000n,
   missing: [],
+  canReadQueues: true,
   invalidIndexes: [],
   heldSnapshots: [],
   bloat: [],

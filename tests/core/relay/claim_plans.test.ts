@@ -17,6 +17,8 @@ import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
 import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
 import { followVirtualTime, itInVirtualTime } from "../../support/virtual_time.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Placed = event<string>("orders.placed");
 const Shipped = event<string>("orders.shipped");
@@ -89,7 +91,7 @@ describe("a target that has all but the reserve of its receiver's concurrency", 
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });
     await using app = await given([book]);
     // Eager delivery keeps the reserve only while a relay runs.
-    await backendOf(app.storage).heartbeats!.write(
+    await backendOf(app.storage).queries(heartbeatQueries).write(
       "other",
       JSON.stringify({ kind: "relay", receivers: ["book"] }),
       60_000,
@@ -161,7 +163,9 @@ describe("a delivery that has a slot, but waits until outcomes can be recorded a
     throttled.resolve();
     await turn();
     repair.dispose();
-    await waitFor(async () => (await backendOf(app.storage).health()).claimed === 0, { what: "the claims to end" });
+    await waitFor(async () => (await backendOf(app.storage).queries(monitorQueries).health()).claimed === 0, {
+      what: "the claims to end",
+    });
     assert.equal(started.includes("waits"), false);
   });
 });

@@ -6,6 +6,7 @@ import { coreOf } from "../../../src/core.ts";
 import { warnOfUnservedLanes } from "../../../src/relay/unserved_lanes.ts";
 import { testOutbox } from "../../../src/testing/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 const Placed = event<null>("orders.placed");
 const Paid = event<null>("orders.paid");
@@ -21,7 +22,12 @@ async function unserved(run: (outbox: ReturnType<typeof testOutbox>) => Promise<
   await outbox.transaction((tx) => fire(tx, Placed(null)));
   const { storage, clock } = coreOf(outbox, "test");
   for (const [app, lane] of [["app", "mail"], ["stranger", "sms"]]) {
-    await storage.heartbeats.write(app!, JSON.stringify({ kind: "relay", app, lanes: [lane] }), 60_000, clock.now());
+    await storage.queries(heartbeatQueries).write(
+      app!,
+      JSON.stringify({ kind: "relay", app, lanes: [lane] }),
+      60_000,
+      clock.now(),
+    );
   }
   await run(outbox);
   return logs.records.filter(({ level }) => level === "warning").map(({ properties }) => properties.lane);

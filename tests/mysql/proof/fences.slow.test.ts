@@ -9,6 +9,7 @@ import type { OpenDatabase } from "../../suite/storage/harness.ts";
 import { heads } from "../../suite/storage/ordered_given.ts";
 import { anEvent, dead, forgotten, succeeded } from "../../suite/storage/samples.ts";
 import { mysqlBackend } from "../../proof/backends.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 /** Rolls back unseen by the outbox, which is also how a deadlock looks until its error arrives. */
 function rollBackUnseen(client: unknown): Promise<unknown> {
@@ -56,7 +57,10 @@ describe("fences on MySQL", () => {
     const given = await emptyDatabase();
     await given.fire();
     const { id } = await given.row();
-    await assertWritesNothing(given, (tx) => given.storage.operations.cancel([id], "no", given.now, tx));
+    await assertWritesNothing(
+      given,
+      (tx) => given.storage.queries(cancellationQueries).cancel([id], "no", given.now, tx),
+    );
   });
 
   it("a lost transaction fires nothing", async () => {

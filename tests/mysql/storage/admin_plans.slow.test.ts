@@ -5,12 +5,28 @@ import { createPool } from "mysql2/promise";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import type { LimitRecord } from "../../../src/storage/contract/limits.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { PruneRule } from "../../../src/storage/contract/operations.ts";
-import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/fragments.ts";
 import { request } from "../../suite/storage/prune.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { insertReminders, type Reminders } from "../../support/reminder_rows.ts";
+import { deliveryPageQueries } from "../../../src/storage/sql/queries/delivery_pages.ts";
+import { deliveryQueries } from "../../../src/operations/inspect/delivery_queries.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { lookupQueries } from "../../../src/operations/inspect/lookup_queries.ts";
+import { attemptHistoryQueries } from "../../../src/storage/sql/queries/attempt_history.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { eventLogQueries } from "../../../src/storage/sql/queries/event_log.ts";
+import { waitingQueries } from "../../../src/operations/inspect/waiting_queries.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
+import { sharedQueries } from "../../../src/operations/shared/queries.ts";
 
 const MANY = 10_000;
 const MAX_READS = 500;
@@ -49,71 +65,81 @@ const BOUNDED: Calls = {
   "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: eventId(5) }),
   "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "5" }),
   unlistedReceivers: (storage) => storage.unlistedReceivers([], 0),
-  ended: ({ operations }) => operations.ended({ status: "dead", limit: 5 }),
-  "ended of a receiver": ({ operations }) => operations.ended({ status: "dead", receiverKey: "mail", limit: 5 }),
-  "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
-  "a page of a rare status": ({ operations }) =>
-    operations.deliveryLog!.list({ statuses: ["dead"], below: String(3 * MANY) }, 5),
-  "a page of a common status": ({ operations }) =>
-    operations.deliveryLog!.list({ statuses: ["pending"], below: String(2.5 * MANY) }, 5),
-  "failed of a receiver": ({ operations }) => operations.failed({ receiverKey: "mail", limit: 5 }),
-  "retryable near the end": ({ operations }) => {
+  ended: (storage) => storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 5 }),
+  "ended of a receiver": (storage) =>
+    storage.queries(deliveryPageQueries).ended({ status: "dead", receiverKey: "mail", limit: 5 }),
+  "ended by id": (storage) =>
+    storage.queries(deliveryPageQueries).ended({ status: "dead", deliveryIds: [DEAD], limit: 5 }),
+  "a page of a rare status": (storage) =>
+    storage.queries(deliveryQueries).list({ statuses: ["dead"], below: String(3 * MANY) }, 5),
+  "a page of a common status": (storage) =>
+    storage.queries(deliveryQueries).list({ statuses: ["pending"], below: String(2.5 * MANY) }, 5),
+  "failed of a receiver": (storage) => storage.queries(deliveryPageQueries).failed({ receiverKey: "mail", limit: 5 }),
+  "retryable near the end": (storage) => {
     const after = { receiverKey: "stock", availableAt: NOW, id: String(3 * MANY - 20) };
-    return operations.retryable!({ includeScheduled: true, after, limit: 5 }, NOW - 1n);
+    return storage.queries(deliveryPageQueries).retryable({ includeScheduled: true, after, limit: 5 }, NOW - 1n);
   },
-  "cancellable by receiver": ({ operations }) => operations.cancellable({ receiverKeys: ["mail"], limit: 5 }),
-  "cancellable by event": ({ operations }) => operations.cancellable({ eventIds: [eventId(5)], limit: 5 }),
-  lastSuccesses: ({ operations }) => operations.lastSuccesses(["mail", "stock", "other"]),
-  blocked: ({ operations }) => operations.blocked(["mail", "stock"], 3),
-  blocking: ({ operations }) => operations.blocking!("mail", "key1"),
-  causedBy: ({ operations }) => operations.causedBy(eventId(5), 5),
-  latestEvents: ({ operations }) => operations.latestEvents(5),
-  unknownEvents: ({ operations }) => operations.unknownEvents([eventId(5), eventId(0)]),
-  unknownDeliveries: ({ operations }) => operations.unknownDeliveries(["5", "0"]),
-  failuresOfEvent: ({ operations }) => operations.failuresOfEvent!(eventId(5)),
-  countReopen: ({ operations }) => operations.countReopen(replay),
-  "countPrunable of nothing": ({ operations }) => operations.countPrunable(86_400_000, null),
-  "countPrunable up to a limit": ({ operations }) => operations.countPrunable(1, 5, NOW + 10_000n),
-  windowEnd: ({ operations }) => operations.eventLog!.windowEnd(ALL_EVENTS, 5),
-  headers: ({ operations }) => operations.eventLog!.headers({ ...ALL_EVENTS, order: "desc" }, {}, 5),
-  "headers by id": ({ operations }) => operations.eventLog!.headers(ALL_EVENTS, { ids: [eventId(MANY)] }, 5),
-  backlog: ({ operations }) => operations.eventLog!.backlog("stock", 5),
-  predecessor: ({ backlog }) => backlog!.predecessor(String(3 * MANY - 1), true),
+  "cancellable by receiver": (storage) =>
+    storage.queries(cancelQueries).cancellable({ receiverKeys: ["mail"], limit: 5 }),
+  "cancellable by event": (storage) => storage.queries(cancelQueries).cancellable({ eventIds: [eventId(5)], limit: 5 }),
+  lastSuccesses: (storage) => storage.queries(successQueries).lastSuccesses(["mail", "stock", "other"]),
+  blocked: (storage) => storage.queries(monitorQueries).blocked(["mail", "stock"], 3),
+  blocking: (storage) => storage.queries(blockedKeyQueries).blocking("mail", "key1"),
+  causedBy: (storage) => storage.queries(lookupQueries).causedBy(eventId(5), 5),
+  latestEvents: (storage) => storage.queries(lookupQueries).latestEvents(5),
+  unknownEvents: (storage) => storage.queries(lookupQueries).unknownEvents([eventId(5), eventId(0)]),
+  unknownDeliveries: (storage) => storage.queries(lookupQueries).unknownDeliveries(["5", "0"]),
+  failuresOfEvent: (storage) => storage.queries(attemptHistoryQueries).ofEvent(eventId(5)),
+  countReopen: (storage) => storage.queries(replayQueries).countReopen(replay),
+  "countPrunable of nothing": (storage) =>
+    storage.queries(pruneQueries).countPrunable({ retentionMs: 86_400_000, blockingReceivers: [] }, null),
+  "countPrunable up to a limit": (storage) =>
+    storage.queries(pruneQueries).countPrunable({ retentionMs: 1, blockingReceivers: [] }, 5, NOW + 10_000n),
+  windowEnd: (storage) => storage.queries(eventLogQueries).windowEnd(ALL_EVENTS, 5),
+  headers: (storage) => storage.queries(eventLogQueries).headers({ ...ALL_EVENTS, order: "desc" }, {}, 5),
+  "headers by id": (storage) => storage.queries(eventLogQueries).headers(ALL_EVENTS, { ids: [eventId(MANY)] }, 5),
+  backlog: (storage) => storage.queries(replayQueries).backlog("stock", 5),
+  predecessor: (storage) => storage.queries(waitingQueries).predecessor(String(3 * MANY - 1), true),
   ...Object.fromEntries(ARMS.map((rule) => [
     `pruneCandidates, ${rule}`,
-    ({ operations }: Backend) => {
+    (storage: Backend) => {
       const after = `${NOW} ${eventId(MANY / 2)}`;
-      return operations.pruneCandidates!(request(rule, { retentionMs: 1, maxEvents: 5, after }), NOW + 10_000n);
+      return storage.queries(pruneQueries).candidates(
+        request(rule, { retentionMs: 1, maxEvents: 5, after }),
+        NOW + 10_000n,
+      );
     },
   ])),
-  prune: ({ operations }) => operations.prune(request("ordinary", { retentionMs: 1, maxEvents: 3 }), NOW + 10_000n),
-  reopen: (storage) => storage.reopen(replay),
-  unblock: ({ operations }) => operations.unblock("mail", "key2"),
-  requeue: ({ operations }) => operations.requeue([DEAD]),
-  retry: ({ operations }) => operations.retry!([{ id: FAILED, availableAt: NOW }], NOW - 1n),
-  cancel: ({ operations }) => operations.cancel([FAILED], "not wanted"),
-  dismiss: (storage) => backendOf(storage).operations.dismiss([String(MANY + 2)], "not wanted"),
+  prune: (storage) =>
+    storage.queries(pruneQueries).prune(request("ordinary", { retentionMs: 1, maxEvents: 3 }), NOW + 10_000n),
+  reopen: (storage) => storage.queries(replayQueries).reopen(replay),
+  unblock: (storage) => storage.queries(blockedKeyQueries).unblock("mail", "key2"),
+  requeue: (storage) => storage.queries(requeueQueries).requeue([DEAD]),
+  retry: (storage) => storage.queries(requeueQueries).retry([{ id: FAILED, availableAt: NOW }], NOW - 1n),
+  cancel: (storage) => storage.queries(cancellationQueries).cancel([FAILED], "not wanted"),
+  dismiss: (storage) => backendOf(storage).queries(requeueQueries).dismiss([String(MANY + 2)], "not wanted"),
 };
 
 /** A page must not read the other pages. */
 const OF_ERASED_EVENTS: Calls = {
-  "the first page": ({ operations }) => operations.erasure!.erasedEvents("finished", null, 5),
-  "a later page": ({ operations }) => operations.erasure!.erasedEvents("finished", eventId(MANY / 8), 5),
+  "the first page": (storage) => storage.queries(erasureQueries).erasedEvents("finished", null, 5),
+  "a later page": (storage) => storage.queries(erasureQueries).erasedEvents("finished", eventId(MANY / 8), 5),
 };
 
 /** These read every owed row. */
 const OF_THE_BACKLOG: Calls = {
-  health: (storage) => storage.health(),
-  failed: ({ operations }) => operations.failed({ limit: 100 }),
-  "cancellable by name": ({ operations }) => operations.cancellable({ eventName: "orders.placed", limit: 5 }),
-  countByStatus: ({ operations }) => operations.eventLog!.countByStatus({ eventName: "orders.placed" }),
-  claimed: ({ backlog }) => backlog!.claimed(["mail", "stock"]),
+  health: (storage) => storage.queries(monitorQueries).health(),
+  failed: (storage) => storage.queries(deliveryPageQueries).failed({ limit: 100 }),
+  "cancellable by name": (storage) =>
+    storage.queries(cancelQueries).cancellable({ eventName: "orders.placed", limit: 5 }),
+  countByStatus: (storage) => storage.queries(sharedQueries).countByStatus({ eventName: "orders.placed" }),
+  claimed: (storage) => storage.queries(monitorQueries).claimed(["mail", "stock"]),
   assignOrderKeys: (storage) => storage.assignOrderKeys(["mail"]),
   releaseUnknown: (storage) => storage.releaseUnknown("worker", []),
 };
 
 const READING_EACH_ROW_ONCE: Calls = {
-  targets: ({ operations }) => operations.deliveryLog!.targets({}),
+  targets: (storage) => storage.queries(deliveryQueries).targets({}),
 };
 
 /** Runs the calls on one connection, and returns those that read too many rows. */
@@ -177,7 +203,10 @@ describe("the cost of cancelling by key, MySQL", () => {
     const calls: Calls = {
       async byKey(storage) {
         const filter = { receiverKeys: ["remind"], limit: 5 };
-        assert.equal((await backendOf(storage).operations.cancellable({ ...filter, eventKey: "user-7" })).length, 1);
+        assert.equal(
+          (await backendOf(storage).queries(cancelQueries).cancellable({ ...filter, eventKey: "user-7" })).length,
+          1,
+        );
       },
     };
     await add({ first: MANY, count: MANY, status: "cancelled" });
@@ -197,16 +226,18 @@ describe("large changes, MySQL", () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
     const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
-    const { operations } = storage;
     await storage.migrate();
     await insert(database, 1, 1, { status: "succeeded" });
     const deliveries = range(2500).map((n) => aDelivery({ id: eventId(1) }, { target: `customer-${n}` }));
     const ids = range(5 * MANY).map(String);
-    assert.equal(await operations.eventLog!.addMissing(deliveries.slice(1)), 2499);
-    assert.equal((await operations.cancel(ids, "not wanted")).length, 2499);
-    assert.deepEqual(await storage.reopen([{ eventId: eventId(1), deliveries }]), { reopened: 2499, added: 1 });
-    assert.equal((await operations.cancel(ids, "not wanted")).length, 2500);
-    const pruned = await operations.prune(request("ordinary", { retentionMs: 1 }), NOW + 10_000n);
+    assert.equal(await storage.queries(replayQueries).addMissing(deliveries.slice(1)), 2499);
+    assert.equal((await storage.queries(cancellationQueries).cancel(ids, "not wanted")).length, 2499);
+    assert.deepEqual(await storage.queries(replayQueries).reopen([{ eventId: eventId(1), deliveries }]), {
+      reopened: 2499,
+      added: 1,
+    });
+    assert.equal((await storage.queries(cancellationQueries).cancel(ids, "not wanted")).length, 2500);
+    const pruned = await storage.queries(pruneQueries).prune(request("ordinary", { retentionMs: 1 }), NOW + 10_000n);
     assert.deepEqual(pruned, { events: 1, deliveries: 2501, next: null });
   });
 });

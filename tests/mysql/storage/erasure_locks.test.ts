@@ -5,6 +5,8 @@ import { targetDigest } from "../../../src/storage/contract/keys.ts";
 import { change, Changed } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks } from "./locks.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { deliveryQueries } from "../../../src/operations/inspect/delivery_queries.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const ZOE = { key: "key-zoe" };
 
@@ -23,7 +25,7 @@ describe("an erasure beside locks on MySQL", () => {
     assert.deepEqual(await given.query("select 1 from owed_dedupe_keys"), []);
     const rows = JSON.stringify(await given.query("select * from owed_deliveries"));
     assert.doesNotMatch(rows, new RegExp(`zoe|${targetDigest("zoe-1")}|${targetDigest("zoe-2")}`));
-    const counts = await backendOf(given.storage).operations.deliveryLog!.targets({});
+    const counts = await backendOf(given.storage).queries(deliveryQueries).targets({});
     assert.deepEqual(counts.map(({ target, cancelled }) => [target, cancelled]), [["[erased]", 2]]);
     assert.notEqual(await change(outbox, "zoe"), id);
   });
@@ -83,6 +85,10 @@ describe("an erasure beside locks on MySQL", () => {
       assert.equal((await erase(outbox, ZOE)).running, 2);
     });
     const { messages, running } = await erase(outbox, ZOE);
-    assert.deepEqual([messages, running, await backendOf(storage).inbox.dead({ limit: 1 })], [2, 0, []]);
+    assert.deepEqual([messages, running, await backendOf(storage).queries(messageQueries).dead({ limit: 1 })], [
+      2,
+      0,
+      [],
+    ]);
   });
 });

@@ -12,6 +12,7 @@ import { type MysqlServer, startMysql } from "../../support/mysql_server.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** A database and an account of the same name. */
 interface MysqlSite extends Site {
@@ -113,7 +114,10 @@ describe("failure policy, MySQL", () => {
     await using site = await startSite(false, 2000);
     await site.query(`alter user ${site.name} with max_user_connections 1`);
     await using outbox = createOutbox({ storage: site.open(), receivers: [] });
-    await assert.rejects(outbox.transaction(() => backendOf(outbox.storage).health()), /too many connections/);
+    await assert.rejects(
+      outbox.transaction(() => backendOf(outbox.storage).queries(monitorQueries).health()),
+      /too many connections/,
+    );
   });
 
   it("a statement that fills a temporary table uses an attempt", async () => {
@@ -155,7 +159,7 @@ describe("failure policy, MySQL", () => {
     for (const connection of demoted) connection.release();
     await assert.rejects(order(), /Failed query/);
     await order();
-    assert.equal((await backendOf(outbox.storage).health()).owed, 1);
+    assert.equal((await backendOf(outbox.storage).queries(monitorQueries).health()).owed, 1);
   });
 
   failureSuite<MysqlSite>({

@@ -7,6 +7,8 @@ import { parkDue } from "../../suite/consuming/park_due.ts";
 import { Checkpoint } from "../../suite/outbox/operations/erase_given.ts";
 import { type Locks, openLocks, type Say } from "./locks.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { summaryQueries } from "../../../src/operations/summaries/queries.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const LATER = { backoff: { base: { days: 24 }, cap: { days: 24 } } };
 
@@ -195,13 +197,14 @@ describe("stored messages on MySQL", () => {
     }
     // Examples are split by id, which would keep the errors apart anyway.
     await given.query("update owed_dead_messages set id = id * 20 order by id desc");
-    const [{ errors: counts } = { errors: [] }] = await backendOf(given.storage).samples!.messageErrors!();
+    const [{ errors: counts } = { errors: [] }] = await backendOf(given.storage).queries(summaryQueries)
+      .messageErrors();
     assert.deepEqual(counts.map(({ error }) => error).sort(), errors.toSorted());
 
     await given.query(`insert into owed_deliveries
         (event_id, receiver_key, target, target_digest, status, max_attempts, available_at, owed_since, last_error)
       select id, 'mail', '', '', 'failed', 5, 0, 0, error from owed_dead_messages`);
-    const [ofDeliveries] = await backendOf(given.storage).samples!.deliveryErrors!(null);
+    const [ofDeliveries] = await backendOf(given.storage).queries(summaryQueries).deliveryErrors(null);
     assert.deepEqual(ofDeliveries!.errors.map(({ error }) => error).sort(), errors.toSorted());
   });
 
@@ -217,8 +220,11 @@ describe("stored messages on MySQL", () => {
 
     const body = new Uint8Array(1024 * 1024).fill(0xff);
     assert.equal(await receiveMessage(one, raw(body)), "dead");
-    const [dead] = await backendOf(given.storage).inbox.dead({ limit: 1 });
-    assert.deepEqual(new Uint8Array((await backendOf(given.storage).inbox.deadContent!(dead!.id))!.body), body);
+    const [dead] = await backendOf(given.storage).queries(messageQueries).dead({ limit: 1 });
+    assert.deepEqual(
+      new Uint8Array((await backendOf(given.storage).queries(messageQueries).deadContent(dead!.id))!.body),
+      body,
+    );
   });
 
   it("replays a dead message whose inbox row was deleted by hand", async () => {
@@ -228,7 +234,7 @@ describe("stored messages on MySQL", () => {
       assert.equal(await receiveMessage(failing, message({ id: "m" })), "dead");
       await given.query("delete from owed_inbox");
     }
-    assert.equal(await backendOf(given.storage).inbox.replay(["1", "2"]), 2);
+    assert.equal(await backendOf(given.storage).queries(messageQueries).replay(["1", "2"]), 2);
     assert.deepEqual(await retryParked(billing(given, () => {})), ["processed"]);
   });
 });

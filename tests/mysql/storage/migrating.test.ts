@@ -10,6 +10,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { freshMysqlDatabase, type MysqlDatabase, rowsOf } from "../../support/mysql.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
 
 function migratorOn(
   pool: Pool,
@@ -199,7 +200,7 @@ describe("migrating, MySQL", () => {
     await database.query("drop table owed_ordered_turns");
     await database.query("alter table owed_events drop column trace, drop index causation");
     await database.query("alter table owed_deliveries alter index queue invisible");
-    assert.deepEqual((await storage.operations.inspect()).missing, [
+    assert.deepEqual((await storage.queries(checkQueries).inspect()).missing, [
       "column owed_events.trace",
       "index owed_events.causation",
       "index owed_deliveries.queue",

@@ -3,15 +3,28 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { createPool, type PoolOptions } from "mysql2";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
-import type { EndedRecord, FailedRecord, RetryableRecord } from "../../../src/storage/contract/operations.ts";
-import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
+import {
+  deliveryPageQueries,
+  type EndedRecord,
+  type FailedRecord,
+  type RetryableRecord,
+} from "../../../src/storage/sql/queries/delivery_pages.ts";
+import { type ErrorCounts, summaryQueries } from "../../../src/operations/summaries/queries.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { orderKeyOf } from "../../../src/storage/contract/keys.ts";
-import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/fragments.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { openBuiltinSqlite } from "../../suite/storage/open_builtin_sqlite.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { lookupQueries } from "../../../src/operations/inspect/lookup_queries.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { deliveryQueries } from "../../../src/operations/inspect/delivery_queries.ts";
+import { sharedQueries } from "../../../src/operations/shared/queries.ts";
+import { eventLogQueries } from "../../../src/storage/sql/queries/event_log.ts";
 
 const SETUPS: Readonly<Record<string, { readonly pool?: PoolOptions; readonly session?: string }>> = {
   "the defaults": {},
@@ -70,54 +83,74 @@ async function fill(storage: Backend, nextDeliveryId: (id: bigint) => Promise<un
 }
 
 /** The answers by name. Those without a promised order are sorted. */
-async function readAll({ operations, samples }: Backend): Promise<Map<string, unknown>> {
+async function readAll(storage: Backend): Promise<Map<string, unknown>> {
   const answers = new Map<string, unknown>();
   const add = async (name: string, answer: Promise<unknown>) => answers.set(name, await answer);
-  const [log, events] = [operations.deliveryLog!, operations.eventLog!];
+  const log = storage.queries(deliveryQueries);
   const errors = (counts: ErrorCounts[]) => sorted(counts.map((one) => ({ ...one, errors: sorted(one.errors) })));
-  await add("queues", samples!.queues(NOW).then(sorted));
-  await add("errors", samples!.deliveryErrors!(null).then(errors));
-  await add("outcomes", samples!.outcomes!(null, { sinceMs: START_MS + 10, widthMs: 50, count: 7 }).then(sorted));
+  await add("queues", storage.queries(summaryQueries).queues(NOW).then(sorted));
+  await add("errors", storage.queries(summaryQueries).deliveryErrors(null).then(errors));
+  await add(
+    "outcomes",
+    storage.queries(summaryQueries).outcomes(null, { sinceMs: START_MS + 10, widthMs: 50, count: 7 }).then(sorted),
+  );
   await add("targets", log.targets({}, NOW).then(sorted));
-  await add("blocked", operations.blocked(RECEIVERS, 100).then(sorted));
-  await add("last successes", operations.lastSuccesses(RECEIVERS, NOW).then(({ successes }) => sorted(successes)));
-  await add("unknown", operations.unknownDeliveries!([FIRST_ID - 1n, FIRST_ID, FIRST_ID + 1n].map(String)));
-  await add("owing", operations.inspect(NOW).then(({ owed }) => owed));
+  await add("blocked", storage.queries(monitorQueries).blocked(RECEIVERS, 100).then(sorted));
+  await add(
+    "last successes",
+    storage.queries(successQueries).lastSuccesses(RECEIVERS, NOW).then(({ successes }) => sorted(successes)),
+  );
+  await add(
+    "unknown",
+    storage.queries(lookupQueries).unknownDeliveries([FIRST_ID - 1n, FIRST_ID, FIRST_ID + 1n].map(String)),
+  );
+  await add("owing", storage.queries(checkQueries).inspect(NOW).then(({ owed }) => owed));
   await add(
     "dead",
-    pages<EndedRecord>((after) => operations.ended({ status: "dead", limit: 5, ...after && { after } })),
+    pages<EndedRecord>((after) =>
+      storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 5, ...after && { after } })
+    ),
   );
-  await add("failed", pages<FailedRecord>((after) => operations.failed({ limit: 5, ...after && { after } })));
+  await add(
+    "failed",
+    pages<FailedRecord>((after) => storage.queries(deliveryPageQueries).failed({ limit: 5, ...after && { after } })),
+  );
   await add(
     "retryable",
     pages<RetryableRecord>((after) =>
-      operations.retryable!({ includeScheduled: true, limit: 5, ...after && { after } }, NOW)
+      storage.queries(deliveryPageQueries).retryable({ includeScheduled: true, limit: 5, ...after && { after } }, NOW)
     ),
   );
   await add("all", pages<{ id: string }>((after) => log.list({ below: after?.id }, 50, NOW)));
   for (const receiver of RECEIVERS) {
-    await add(`head of ${receiver}`, samples!.head(receiver, 10, NOW));
-    await add(`blocked keys of ${receiver}`, samples!.blockedKeys(receiver, 100));
-    await add(`statuses of ${receiver}`, events.countByStatus({ receiverKeys: [receiver] }, NOW));
+    await add(`head of ${receiver}`, storage.queries(summaryQueries).head(receiver, 10, NOW));
+    await add(`blocked keys of ${receiver}`, storage.queries(blockedKeyQueries).firstKeys(receiver, 100));
+    await add(
+      `statuses of ${receiver}`,
+      storage.queries(sharedQueries).countByStatus({ receiverKeys: [receiver] }, NOW),
+    );
     await add(`list of ${receiver}`, log.list({ receiverKeys: [receiver], statuses: ["failed", "dead"] }, 100, NOW));
   }
   for (const key of [...KEYS, `${WIDE}a `]) {
     await add(`list of key ${key}`, log.list({ key }, 100, NOW));
-    await add(`chain ${key}`, samples!.chain(key, 10).then(sorted));
-    await add(`correlated ${key}`, events.correlatedIds(key, 10).then(sorted));
-    await add(`events of ${key}`, events.headers(ALL_EVENTS, { key }, 10).then((rows) => rows.map(({ id }) => id)));
-    await add(`blocking ${key}`, operations.blocking!("r", key).then(sorted));
+    await add(`chain ${key}`, storage.queries(summaryQueries).chain(key, 10).then(sorted));
+    await add(`correlated ${key}`, storage.queries(lookupQueries).correlatedIds(key, 10).then(sorted));
+    await add(
+      `events of ${key}`,
+      storage.queries(eventLogQueries).headers(ALL_EVENTS, { key }, 10).then((rows) => rows.map(({ id }) => id)),
+    );
+    await add(`blocking ${key}`, storage.queries(blockedKeyQueries).blocking("r", key).then(sorted));
   }
   for (const [index, target] of TARGETS.entries()) await add(`target ${index}`, log.list({ target }, 100, NOW));
   return answers;
 }
 
 /** Not compared with SQLite, some builds of which fold more than ASCII. */
-async function assertErrorSearches({ operations }: Backend): Promise<void> {
-  const all = await operations.deliveryLog!.list({}, 1000, NOW);
+async function assertErrorSearches(storage: Backend): Promise<void> {
+  const all = await storage.queries(deliveryQueries).list({}, 1000, NOW);
   for (const text of SEARCHES) {
     const errorLike = `%${text.replace(/[\\%_]/, "\\$&")}%`;
-    const found = await operations.deliveryLog!.list({ errorLike }, 1000, NOW);
+    const found = await storage.queries(deliveryQueries).list({ errorLike }, 1000, NOW);
     const expected = all.filter(({ lastError }) =>
       lastError?.includes(text) || lastError?.includes(text.toUpperCase())
     );
@@ -159,7 +192,7 @@ describe("reads on MySQL answer as on SQLite", () => {
         assert.deepEqual(answers.get(name), expected, name);
       }
       await assertErrorSearches(storage);
-      assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: true, limited: true }), []);
+      assert.deepEqual(await storage.missingPrivileges({ prunes: true, ordered: true, limited: true }), []);
     });
   }
 });

@@ -34,6 +34,9 @@ import { startMysql } from "../../support/mysql_server.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { pauseQueries } from "../../../src/storage/sql/queries/pauses.ts";
 
 const EVERYTHING = { prunes: true, ordered: true, limited: true };
 const Placed = event<{ n: number }>("orders.placed", { key: ({ n }) => `order-${n}` });
@@ -136,7 +139,9 @@ describe("generated roles, MySQL", () => {
     await requeueDead(outbox, { receivers: ["ordered"] });
     await replayEvents(outbox, [id!]);
     await using relay = await startRelay(outbox);
-    await waitFor(async () => (await backendOf(login.storage).health()).owed === 0, { what: "the deliveries" });
+    await waitFor(async () => (await backendOf(login.storage).queries(monitorQueries).health()).owed === 0, {
+      what: "the deliveries",
+    });
     await relay.stop();
     assert.deepEqual((await checkOutbox(outbox)).filter(({ level }) => level === "error"), []);
     await erase(outbox, { key: "order-1" });
@@ -174,18 +179,17 @@ describe("missing privileges, MySQL", () => {
   it("are named, with a statement that grants them", async () => {
     await using login = await loginAs("relay");
     const { database, prefix, role } = login;
-    const { operations } = backendOf(login.storage);
-    assert.deepEqual(await operations.missingPrivileges(EVERYTHING), []);
+    assert.deepEqual(await backendOf(login.storage).missingPrivileges(EVERYTHING), []);
     await database.query(`revoke update, delete on ${prefix}deliveries from ${role}`);
     await database.query(`revoke select, insert on ${prefix}ordered_turns from ${role}`);
-    const missing = await operations.missingPrivileges(EVERYTHING);
+    const missing = await backendOf(login.storage).missingPrivileges(EVERYTHING);
     assert.deepEqual(missing.map(({ what, hides }) => [what, hides]), [
       [`update and delete ${prefix}deliveries`, false],
       [`select and insert ${prefix}ordered_turns`, true],
     ]);
-    assert.equal((await operations.missingPrivileges({ prunes: false, ordered: false })).length, 1);
+    assert.equal((await backendOf(login.storage).missingPrivileges({ prunes: false, ordered: false })).length, 1);
     for (const { remedy } of missing) await database.query(remedy.replace("Grant it: ", ""));
-    assert.deepEqual(await operations.missingPrivileges(EVERYTHING), []);
+    assert.deepEqual(await backendOf(login.storage).missingPrivileges(EVERYTHING), []);
   });
 
   it("are all that a relay needs to deliver and prune", async () => {
@@ -194,7 +198,7 @@ describe("missing privileges, MySQL", () => {
       (script) => script.replaceAll(/^grant .* on `(?!\w+_migrations`).*/gm, ""),
     );
     const { database, prefix, storage } = login;
-    for (const { remedy } of await backendOf(storage).operations.missingPrivileges(EVERYTHING)) {
+    for (const { remedy } of await backendOf(storage).missingPrivileges(EVERYTHING)) {
       await database.query(remedy.replace("Grant it: ", ""));
     }
     const logs = await recordLogs();
@@ -206,7 +210,9 @@ describe("missing privileges, MySQL", () => {
     await producer.transaction((tx) => fire(tx, Placed({ n: 1 }), { dedupeKey: "one" }));
     await using outbox = createOutbox({ storage, receivers });
     await using relay = await startRelay(outbox);
-    await waitFor(async () => (await backendOf(producer.storage).health()).owed === 0, { what: "the deliveries" });
+    await waitFor(async () => (await backendOf(producer.storage).queries(monitorQueries).health()).owed === 0, {
+      what: "the deliveries",
+    });
     await relay.stop();
     await pruneEvents(outbox, { now: new Date(Date.now() + 400 * 86_400_000) });
     assert.deepEqual([await count(login, "events"), await count(login, "dedupe_keys")], [0, 0]);
@@ -226,15 +232,15 @@ describe("missing privileges, MySQL", () => {
     for (const table of ["inbox", "pauses"]) {
       await login.database.query(`revoke all on ${login.prefix}${table} from ${login.role}`);
     }
-    assert.deepEqual((await backendOf(login.storage).operations.inspect()).missing, []);
-    await assert.rejects(backendOf(login.storage).pauses!.read(), /denied/);
+    assert.deepEqual((await backendOf(login.storage).queries(checkQueries).inspect()).missing, []);
+    await assert.rejects(backendOf(login.storage).queries(pauseQueries).read(), /denied/);
   });
 
   it("ignore tables that do not exist yet", async () => {
     await using database = await freshMysqlDatabase();
     await using cleanup = new AsyncDisposableStack();
     const storage = backendOf(cleanup.adopt(mysqlStorage(database.pool), (storage) => storage.close()));
-    assert.deepEqual(await storage.operations.missingPrivileges(EVERYTHING), []);
+    assert.deepEqual(await storage.missingPrivileges(EVERYTHING), []);
   });
 
   it("include a read-only server, database or session", async () => {
@@ -244,7 +250,7 @@ describe("missing privileges, MySQL", () => {
       await using cleanup = new AsyncDisposableStack();
       const pool = cleanup.adopt(createPool(database.url), (pool) => pool.end());
       const storage = backendOf(cleanup.adopt(mysqlStorage(pool), (storage) => storage.close()));
-      return (await storage.operations.missingPrivileges(EVERYTHING)).map(({ what }) => what);
+      return (await storage.missingPrivileges(EVERYTHING)).map(({ what }) => what);
     };
     const owner = mysqlStorage(database.pool);
     await owner.migrate();

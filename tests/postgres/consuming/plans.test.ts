@@ -8,6 +8,7 @@ import { freshDatabase, type FreshSchema, freshSchema, postgresUrls } from "../.
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import { GivenSchema, isolatedSchema } from "../storage/given.ts";
+import { messageOrderQueries } from "../../../src/storage/sql/queries/message_order.ts";
 
 const CLAIM = { worker: "w", limit: 10, leaseMs: 60_000, outside: false };
 
@@ -60,9 +61,13 @@ for (const { version, url } of postgresUrls()) {
 
     it("a key's queue and a copy's row are found by index", async () => {
       const key = { consumer: "billing", key: "order-88" };
-      assert.deepEqual(await readsOf((storage) => backendOf(storage).messageOrder.first(key)), ["inbox_keys"]);
+      assert.deepEqual(await readsOf((storage) => backendOf(storage).queries(messageOrderQueries).first(key)), [
+        "inbox_keys",
+      ]);
       const find = await readsOf((storage) => backendOf(storage).inbox.find("billing", ["1", "2"]));
-      const stalled = await readsOf((storage) => backendOf(storage).messageOrder.stalledKeys("billing"));
+      const stalled = await readsOf((storage) =>
+        backendOf(storage).queries(messageOrderQueries).stalledKeys("billing")
+      );
       for (const reads of [find, stalled]) assert.match(reads.join(), /^inbox_\w+(,inbox_\w+)*$/);
     });
 
@@ -97,7 +102,7 @@ for (const { version, url } of postgresUrls()) {
     const message = { consumer: "billing", messageId: "new", topic: "order.placed", version: 1, key: "free" };
     const calls: StorageCall[] = [
       (storage) => storage.transaction((tx) => storage.inbox.begin(tx, message, HANG_LIMIT_MS)),
-      (storage) => backendOf(storage).messageOrder.first(message),
+      (storage) => backendOf(storage).queries(messageOrderQueries).first(message),
     ];
     // The long key makes `inbox_keys` deeper than `inbox_owed`, and so costlier where both are thought to be empty.
     const drained = `update ${schema}.inbox set completed_at = now(); analyze ${schema}.inbox`;

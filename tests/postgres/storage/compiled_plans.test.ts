@@ -6,6 +6,7 @@ import { succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, type StorageCall } from "../../support/sent_statements.ts";
 import { allTextsOf } from "../../support/statement_texts.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** The default `jit_above_cost`. A costlier plan is compiled on every execution, taking 50 ms or more. */
 const COMPILED_ABOVE = 100_000;
@@ -30,7 +31,7 @@ for (const { version, url } of postgresUrls()) {
       endStalled: (storage) => storage.endStalled(Object.fromEntries(keys.map((key) => [key, 60_000]))),
       nextDue: (storage) => storage.nextDue(keys),
       unlistedReceivers: (storage) => storage.unlistedReceivers([], 1000),
-      health: (storage) => storage.health(),
+      health: (storage) => storage.queries(monitorQueries).health(),
     };
     const costs = async () => {
       const compiled: string[] = [];

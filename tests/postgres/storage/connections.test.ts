@@ -15,6 +15,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { SESSION_ENDED } from "../../support/database_errors.ts";
 import { MAY_SKIP_FLUSH } from "../../../src/storage/postgres/statements/fragments/session.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const show = {
   name: "show",
@@ -272,7 +273,7 @@ it("names the address without the password when nothing answers", async () => {
     const storage = backendOf(postgresStorage<unknown>(factory as () => never));
     for (
       const attempt of [
-        () => storage.health(),
+        () => storage.queries(monitorQueries).health(),
         () => storage.claim({ worker: "w", receivers: [{ key: "a", leaseMs: 1000 }], limit: 1 }),
         () => storage.migrate(),
         () => storage.transaction(() => Promise.resolve()),

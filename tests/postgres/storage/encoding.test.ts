@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { drivers, GivenSchema } from "./given.ts";
+import { attemptHistoryQueries } from "../../../src/storage/sql/queries/attempt_history.ts";
 
 const limits = { timeoutMs: 30_000 };
 const failure = {
@@ -45,7 +46,7 @@ describe("an error text that the database encoding cannot represent", () => {
       });
       const dead = { kind: "dead", counted: true, reason: "unparseable", error: "Error: 雪", failure } as const;
       assert.equal(await storage.inbox.settle(parked!.fence, dead), true);
-      const [history] = await storage.operations.messageHistory!("1");
+      const [history] = await storage.queries(attemptHistoryQueries).ofMessage("1");
       assert.deepEqual(history!.failures.map(({ error }) => error.message), ["?", "?"]);
 
       const rows = await storage.findDeliveries({});

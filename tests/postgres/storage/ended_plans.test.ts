@@ -2,11 +2,17 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
 import { MAX_GROUPED_ROWS } from "../../../src/operations/summaries/errors.ts";
-import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
+import { deliveryQueries } from "../../../src/operations/inspect/delivery_queries.ts";
+import { summaryQueries } from "../../../src/operations/summaries/queries.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { deliveryPageQueries } from "../../../src/storage/sql/queries/delivery_pages.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -61,8 +67,8 @@ for (const { version, url } of postgresUrls()) {
       await place[Symbol.asyncDispose]();
     });
 
-    const sent = (call: (operations: StorageOperations) => Promise<unknown>): Promise<SentToPostgres> =>
-      dryRun(place.url, place.schema, ({ operations }) => call(operations));
+    const sent = (call: (storage: Backend) => Promise<unknown>): Promise<SentToPostgres> =>
+      dryRun(place.url, place.schema, call);
 
     /** Returns the delivery rows a statement reads and the indexes it uses, without changing data. */
     async function read({ text, values }: SentToPostgres, settings: readonly string[] = []) {
@@ -98,13 +104,17 @@ for (const { version, url } of postgresUrls()) {
         ) as unknown as [{ id: string }];
         for (const from of [{}, { after: { receiverKey: "bdead", id } }]) {
           for (const receiver of [{}, { receiverKey: "bdead" }]) {
-            const page = await sent((on) => on.ended({ status: "dead", limit: 500, ...from, ...receiver }));
+            const page = await sent((on) =>
+              on.queries(deliveryPageQueries).ended({ status: "dead", limit: 500, ...from, ...receiver })
+            );
             const { count, indexes } = await read(page);
             assert.deepEqual(indexes, ["deliveries_ended", "events_pkey"]);
             assert.ok(count <= 1000, `it read ${count} rows for 500`);
           }
         }
-        const named = await read(await sent((on) => on.ended({ status: "dead", deliveryIds: ids, limit: 500 })));
+        const named = await read(
+          await sent((on) => on.queries(deliveryPageQueries).ended({ status: "dead", deliveryIds: ids, limit: 500 })),
+        );
         assert.deepEqual([named.indexes, named.count], [["deliveries_pkey", "events_pkey"], 500]);
       });
 
@@ -113,8 +123,8 @@ for (const { version, url } of postgresUrls()) {
         const [{ id }] = await sql.unsafe(
           `select id::text from ${place.schema}.deliveries delivery where status = 'dead' order by delivery.id offset 20000 limit 1`,
         ) as unknown as [{ id: string }];
-        const statements = await dryRunAll(place.url, place.schema, async ({ operations }) => {
-          assert.equal((await operations.deliveryLog.list({ statuses: ["dead"], below: id }, 20)).length, 20);
+        const statements = await dryRunAll(place.url, place.schema, async (storage) => {
+          assert.equal((await storage.queries(deliveryQueries).list({ statuses: ["dead"], below: id }, 20)).length, 20);
         });
         let count = 0;
         for (const statement of statements) count += (await read(statement)).count;
@@ -126,7 +136,7 @@ for (const { version, url } of postgresUrls()) {
         const statement = await dryRun(
           place.url,
           place.schema,
-          ({ samples }) => samples.deliveryErrors("healthy", MAX_GROUPED_ROWS),
+          (storage) => storage.queries(summaryQueries).deliveryErrors("healthy", MAX_GROUPED_ROWS),
         );
         assert.deepEqual(await read(statement, statement.settings), {
           count: 0,
@@ -150,7 +160,9 @@ for (const { version, url } of postgresUrls()) {
         await sql.unsafe(statistics ? CLIENT : RELAY);
         for (const [receiver, most] of [["", 21_000], ["x", 11_000], ["y", 1_000]] as const) {
           const after = { receiverKey: receiver, availableAt: FAR_FUTURE, id: "0" };
-          const { indexes, count } = await read(await sent((on) => on.failed({ after, limit: 500 })));
+          const { indexes, count } = await read(
+            await sent((on) => on.queries(deliveryPageQueries).failed({ after, limit: 500 })),
+          );
           assert.deepEqual(indexes, ["deliveries_owed", "events_pkey"]);
           assert.ok(count <= most, `it read ${count} rows behind ${receiver}`);
         }
@@ -165,20 +177,31 @@ for (const { version, url } of postgresUrls()) {
           create function ${place.schema}.skip() returns trigger language plpgsql as 'begin return null; end';
           create trigger skip before update on ${place.schema}.deliveries
             for each row execute function ${place.schema}.skip()`);
-        const requeue = await dryRunAll(place.url, place.schema, ({ operations }) => operations.requeue(ids));
+        const requeue = await dryRunAll(
+          place.url,
+          place.schema,
+          (storage) => storage.queries(requeueQueries).requeue(ids),
+        );
         assert.equal(requeue.length, 2);
         const retried = ids.map((id) => ({ id, availableAt: FAR_FUTURE }));
         const expected: [SentToPostgres, string[]][] = [
           // It locks the events before it updates their deliveries.
           [requeue[0]!, ["deliveries_pkey", "events_pkey"]],
           [requeue[1]!, ["deliveries_pkey"]],
-          [await sent((on) => on.retry!(retried)), ["deliveries_pkey"]],
-          [await sent((on) => on.cancel(ids, "why")), ["deliveries_pkey"]],
-          [await sent((on) => on.retryable!({ deliveryIds: ids, includeScheduled: true, limit: 500 })), [
+          [await sent((on) => on.queries(requeueQueries).retry(retried)), ["deliveries_pkey"]],
+          [await sent((on) => on.queries(cancellationQueries).cancel(ids, "why")), ["deliveries_pkey"]],
+          [
+            await sent((on) =>
+              on.queries(deliveryPageQueries).retryable({ deliveryIds: ids, includeScheduled: true, limit: 500 })
+            ),
+            [
+              "deliveries_pkey",
+            ],
+          ],
+          [await sent((on) => on.queries(cancelQueries).cancellable({ deliveryIds: ids, limit: 1000 })), [
             "deliveries_pkey",
           ]],
-          [await sent((on) => on.cancellable({ deliveryIds: ids, limit: 1000 })), ["deliveries_pkey"]],
-          [await sent((on) => on.cancellable({ eventIds, limit: 1000 })), ["deliveries_event"]],
+          [await sent((on) => on.queries(cancelQueries).cancellable({ eventIds, limit: 1000 })), ["deliveries_event"]],
         ];
         await sql.unsafe(`drop function ${place.schema}.skip cascade`);
         for (const [statement, by] of expected) {

@@ -5,6 +5,9 @@ import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 /** Waits until this many statements of the schema wait for a lock. */
 async function lockWaiters(given: GivenSchema, count: number): Promise<void> {
@@ -20,14 +23,13 @@ for (const { version, url } of postgresUrls()) {
       await given.fire();
       const [held] = await given.claim();
       await given.storage.settle([{ fence: held!.fence, settlement: dead() }]);
-      const { operations } = given.storage;
       const changes: Promise<number>[] = [];
       await given.begin(async (client) => {
         // Holds the requeue between the lock of the event and the change of the row.
         await given.say(client, `select 1 from ${given.table("deliveries")} for no key update`);
-        changes.push(operations.requeue([held!.fence.id]));
+        changes.push(given.storage.queries(requeueQueries).requeue([held!.fence.id]));
         await lockWaiters(given, 1);
-        changes.push(operations.erasure!.eraseEvents([held!.event.id]));
+        changes.push(given.storage.queries(erasureQueries).eraseEvents([held!.event.id]));
         await lockWaiters(given, 2);
       });
       assert.deepEqual(await Promise.all(changes), [1, 1]);
@@ -39,7 +41,7 @@ for (const { version, url } of postgresUrls()) {
       const { storage } = given;
       const [early] = await given.fire();
       const late = anEvent();
-      const eraseBoth = () => storage.operations.erasure!.eraseEvents([early!.id, late.id]);
+      const eraseBoth = () => storage.queries(erasureQueries).eraseEvents([early!.id, late.id]);
       const { erasing } = await given.begin(async (client) => {
         // Holds the erasure after it has taken the snapshot for marking events.
         await given.say(client, `select 1 from ${given.table("events")} for no key update`);
@@ -66,7 +68,7 @@ for (const { version, url } of postgresUrls()) {
         assert.equal((await erase(outbox, { key: "zoe" })).running, 2);
       });
       const { messages, running } = await erase(outbox, { key: "zoe" });
-      assert.deepEqual([messages, running, await storage.inbox.dead({ limit: 1 })], [2, 0, []]);
+      assert.deepEqual([messages, running, await storage.queries(messageQueries).dead({ limit: 1 })], [2, 0, []]);
     });
   });
 }

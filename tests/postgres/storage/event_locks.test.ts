@@ -5,6 +5,9 @@ import { dead } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { orphanQueries } from "../../../src/delivery/orphan_queries.ts";
 
 /** An event whose only delivery is dead. */
 async function oneDead(given: GivenSchema): Promise<string> {
@@ -15,7 +18,7 @@ async function oneDead(given: GivenSchema): Promise<string> {
 }
 
 const prune = (given: GivenSchema) =>
-  given.storage.operations.prune({
+  given.storage.queries(pruneQueries).prune({
     rule: "ordinary",
     retentionMs: 0,
     maxRows: 100,
@@ -40,7 +43,7 @@ for (const { version, url } of postgresUrls()) {
       await given.begin(async (client) => {
         // Between the lock of the event and the change of the row.
         await given.say(client, `select 1 from ${given.table("deliveries")} for no key update`);
-        requeued = given.storage.operations.requeue([id]);
+        requeued = given.storage.queries(requeueQueries).requeue([id]);
         await waitFor(() => hasLockWaiter(given), { what: "the requeue to wait for its row" });
         assert.deepEqual(await prune(given), { events: 0, deliveries: 0, next: null });
       });
@@ -55,7 +58,7 @@ for (const { version, url } of postgresUrls()) {
       let reopened: Promise<number> | undefined;
       await given.begin(async (client) => {
         await given.say(client, `select 1 from ${given.table("deliveries")} for no key update`);
-        reopened = backendOf(given.storage).operations.reopenOrphans([id]);
+        reopened = backendOf(given.storage).queries(orphanQueries).reopen([id]);
         await waitFor(() => hasLockWaiter(given), { what: "the reopening to wait for its row" });
         assert.deepEqual(await prune(given), { events: 0, deliveries: 0, next: null });
       });

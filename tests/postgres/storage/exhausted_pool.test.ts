@@ -8,6 +8,7 @@ import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshDatabase } from "../../support/databases.ts";
 import { timingOut } from "../../support/manual_time.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Placed = event<{ id: number }>("orders.placed");
 
@@ -43,7 +44,10 @@ it("a request names the shared pool when the application holds all of it", async
   const pool = stack.adopt(new Pool({ connectionString: url, max: 1 }), (pool) => pool.end());
   stack.adopt(await pool.connect(), (client) => client.release());
   const storage = backendOf(stack.adopt(postgresStorage(pool), (storage) => storage.close()));
-  await assert.rejects(timingOut(storage.health()), /every connection of the shared pool is in use.*lower concurrency/);
+  await assert.rejects(
+    timingOut(storage.queries(monitorQueries).health()),
+    /every connection of the shared pool is in use.*lower concurrency/,
+  );
 });
 
 it("fire(tx, Event, payload) says to call the event", async () => {

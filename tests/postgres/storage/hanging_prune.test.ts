@@ -3,8 +3,6 @@ import { describe, it } from "node:test";
 import { Pool } from "pg";
 import postgres from "postgres4";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
-import type { StorageOperations } from "../../../src/storage/contract/operations.ts";
-import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { PostgresStorage } from "../../../src/storage/postgres/storage.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
@@ -12,6 +10,8 @@ import { timingOut } from "../../support/manual_time.ts";
 import { startRelay } from "../../support/relay.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { type PruneQueries, pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { changedQueries } from "../../support/changed_storage.ts";
 
 const Placed = event<{ n: number }>("orders.placed");
 // Version 3 never awaits its query for types, whose failure after a cut would end the process.
@@ -21,15 +21,6 @@ const factories = {
   "pg": (url: string) => (options: object) => new Pool({ connectionString: url, ...options }),
 };
 const { version, url } = postgresUrls()[0]!;
-
-function withVerbs<T extends object>(target: T, verbs: Partial<T>): T {
-  return new Proxy(target, {
-    get(target, verb) {
-      const value: unknown = Reflect.get(verbs, verb) ?? Reflect.get(target, verb, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
-}
 
 /** Times out the calls that still meet silent connections, ever less often, so that healthy calls can finish. */
 async function outlasting(work: Promise<unknown>): Promise<void> {
@@ -51,11 +42,11 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       await storage.migrate();
       let [running, most, failed, swept] = [0, 0, 0, 0];
       let hangs = true;
-      const prune: StorageOperations["prune"] = async (...request) => {
+      const prune: PruneQueries["prune"] = async (...request) => {
         most = Math.max(most, ++running);
         if (hangs) proxy.stall();
         try {
-          const batch = await storage.operations.prune(...request);
+          const batch = await storage.queries(pruneQueries).prune(...request);
           swept++;
           return batch;
         } catch (error) {
@@ -65,12 +56,11 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
           running--;
         }
       };
-      const operations = withVerbs<StorageOperations>(storage.operations, { prune });
       const ran: number[] = [];
       const receivers = [receiver(Placed, "stock", ({ n }) => ran.push(n))];
       const settings = { poll: { milliseconds: 20 }, pruneEvery: { milliseconds: 50 } };
       await using outbox = createOutbox({
-        storage: withVerbs<Backend>(storage, { operations }),
+        storage: changedQueries(storage, pruneQueries, { prune }),
         receivers,
         settings,
       });
@@ -98,14 +88,13 @@ describe(`a relay that prunes when it is idle, Postgres ${version}`, () => {
       );
       await storage.migrate();
       let isSweeping = false;
-      const prune: StorageOperations["prune"] = (...request) => {
+      const prune: PruneQueries["prune"] = (...request) => {
         isSweeping = true;
         proxy.stall();
-        return storage.operations.prune(...request);
+        return storage.queries(pruneQueries).prune(...request);
       };
-      const operations = withVerbs<StorageOperations>(storage.operations, { prune });
       await using outbox = createOutbox({
-        storage: withVerbs<Backend>(storage, { operations }),
+        storage: changedQueries(storage, pruneQueries, { prune }),
         receivers: [receiver(Placed, "stock", () => {})],
         settings: { poll: { milliseconds: 20 }, pruneEvery: { milliseconds: 50 } },
       });

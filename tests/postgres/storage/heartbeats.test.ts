@@ -9,6 +9,7 @@ import { freshSchema, postgresUrlsOfOtherDrivers } from "../../support/databases
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 for (const { version, url } of postgresUrlsOfOtherDrivers()) {
   it(`relays write heartbeats, and deliver without the privilege to (Postgres ${version})`, async () => {
@@ -26,7 +27,7 @@ for (const { version, url } of postgresUrlsOfOtherDrivers()) {
     const restricted = stack.use(createOutbox({ storage: postgresStorage(client, { schema }), receivers }));
 
     const relays = [stack.use(await startRelay(owner)), stack.use(await startRelay(restricted))];
-    const count = async () => (await backendOf(owner.storage).heartbeats!.read())!.length;
+    const count = async () => (await backendOf(owner.storage).queries(heartbeatQueries).read())!.length;
     await waitFor(async () => /could not write a heartbeat .*42501/.test(logs.everything) && await count() === 1, {
       what: "both relays to try a heartbeat",
     });

@@ -5,6 +5,7 @@ import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { insertReminders, type Reminders } from "../../support/reminder_rows.ts";
 import { allSentToPostgres } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
 
 interface PlanNode {
   readonly "Relation Name"?: string;
@@ -22,8 +23,11 @@ function rowsReadBy(node: PlanNode): number {
 
 async function assertReadsAtMost(maxRows: number, key: string, { url, schema, sql }: FreshSchema): Promise<void> {
   for (const limit of [1, 100_000]) {
-    const sent = await allSentToPostgres(url, schema, async ({ operations }) => {
-      assert.equal((await operations.cancellable({ eventKey: key, receiverKeys: ["remind"], limit })).length, 1);
+    const sent = await allSentToPostgres(url, schema, async (storage) => {
+      assert.equal(
+        (await storage.queries(cancelQueries).cancellable({ eventKey: key, receiverKeys: ["remind"], limit })).length,
+        1,
+      );
     });
     for (const { text, values } of sent) {
       const [explained] = await sql.unsafe(`explain (analyze, timing off, format json) ${text}`, values);

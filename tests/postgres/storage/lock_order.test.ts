@@ -8,6 +8,12 @@ import { type Backend, backendOf } from "../../../src/storage/contract/backend.t
 import { aDelivery, anEvent, dead, range, released, succeeded } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** Migrations lock these tables exclusively, in this order. */
 const ORDER = ["events", "deliveries", "history"];
@@ -31,24 +37,27 @@ async function claimAndSettle(storage: Backend, settlement: Settlement): Promise
 async function requeue(storage: Backend): Promise<void> {
   await claimAndSettle(storage, dead());
   const [row] = await storage.findDeliveries({ receiverKey: "stock.reserve" });
-  await storage.operations.requeue([row!.id]);
+  await storage.queries(requeueQueries).requeue([row!.id]);
 }
 
 async function cancel(storage: Backend): Promise<void> {
   await fire(storage, 1, {});
-  const ids = await storage.operations.cancellable({ receiverKeys: ["stock.reserve"], limit: 10 });
-  await storage.operations.cancel(ids, "no longer wanted");
+  const ids = await storage.queries(cancelQueries).cancellable({ receiverKeys: ["stock.reserve"], limit: 10 });
+  await storage.queries(cancellationQueries).cancel(ids, "no longer wanted");
 }
 
 async function replay(storage: Backend): Promise<void> {
   await claimAndSettle(storage, succeeded);
   const [event] = await storage.findEvents({});
-  await storage.reopen([{ eventId: event!.id, deliveries: [aDelivery(event!, { receiverKey: "stock.reserve" })] }]);
+  await storage.queries(replayQueries).reopen([{
+    eventId: event!.id,
+    deliveries: [aDelivery(event!, { receiverKey: "stock.reserve" })],
+  }]);
 }
 
 async function prune(storage: Backend): Promise<void> {
   await claimAndSettle(storage, succeeded);
-  await storage.operations.prune({
+  await storage.queries(pruneQueries).prune({
     rule: "ordinary",
     retentionMs: 0,
     maxRows: 100,
@@ -76,7 +85,7 @@ const verbs: Record<string, (storage: Backend) => Promise<unknown>> = {
   "a cancel": cancel,
   "a replay": replay,
   "a prune": prune,
-  "a look at the health": (storage) => storage.health(),
+  "a look at the health": (storage) => storage.queries(monitorQueries).health(),
 };
 
 for (const { version, url } of postgresUrls()) {

@@ -12,6 +12,7 @@ import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { migratorOf } from "./given.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -157,7 +158,9 @@ for (const [driver, factory] of Object.entries(factories)) {
       await migrating;
       const after = fired + 50;
       await load(() => fired >= after);
-      await waitFor(async () => (await storage.health()).owed === 0, { what: "all to be paid" });
+      await waitFor(async () => (await storage.queries(monitorQueries).health()).owed === 0, {
+        what: "all to be paid",
+      });
       await relay.stop();
       assert.deepEqual([ran.length, new Set(ran).size], [fired, fired]);
       assert.deepEqual([...logs.lines("warning"), ...logs.lines("error")], []);

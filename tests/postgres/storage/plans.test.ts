@@ -7,6 +7,7 @@ import { aDelivery, range } from "../../suite/storage/samples.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import { dryRun, dryRunAll, type SentToPostgres } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 const RELAY = "-c jit=off -c enable_seqscan=off -c enable_bitmapscan=off -c enable_sort=off";
 
@@ -186,7 +187,7 @@ for (const { version, url } of postgresUrls()) {
           eventId: id,
           deliveries: wanted.map(([receiverKey, target]) => aDelivery({ id }, { receiverKey, target })),
         }));
-        const sent = await dryRunAll(place.url, schema, (storage) => storage.reopen(replayed));
+        const sent = await dryRunAll(place.url, schema, (storage) => storage.queries(replayQueries).reopen(replayed));
         // It locks the events before it reopens their deliveries.
         assert.equal(sent.length, 2);
         for (const statistics of [false, true]) {

@@ -10,6 +10,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";
 import { GivenSchema } from "./given.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 const sqlOf = ({ client }: StorageTransaction): TransactionSql => client as TransactionSql;
@@ -126,7 +127,7 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
       await busy`select 1`;
       // Set only now, because it also limits the wait for the first connection.
       Object.assign(sql.options, { queue_timeout: 0.3 });
-      await assert.rejects(storage.health(), DatabaseUnreachable);
+      await assert.rejects(storage.queries(monitorQueries).health(), DatabaseUnreachable);
       await assert.rejects(storage.transaction(() => Promise.resolve()), DatabaseUnreachable);
     });
     await sql.end();
@@ -140,7 +141,7 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
     // Set only now, because it also limits the time to connect.
     Object.assign(sql.options, { query_timeout: 0.5 });
     proxy.silence();
-    await assert.rejects(storage.health(), DatabaseUnreachable);
+    await assert.rejects(storage.queries(monitorQueries).health(), DatabaseUnreachable);
     await sql.end({ timeout: 0 });
   });
 });

@@ -20,6 +20,8 @@ import { waitFor } from "../../support/wait_for.ts";
 import { retriesWithoutPruning } from "../../suite/consuming/pruning.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
 
 const Kept = event<null>("orders.kept");
 const Placed = event<{ n: number }>("orders.placed", { retention: "succeeded", key: ({ n }) => `order-${n}` });
@@ -147,7 +149,7 @@ for (const { version, url } of postgresUrls()) {
       const ran: number[] = [];
       await using outbox = given.asRole(ran);
       assert.deepEqual(
-        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: false }),
+        await backendOf(outbox.storage).missingPrivileges({ prunes: true, ordered: false }),
         [],
       );
       await using relay = await startRelay(outbox);
@@ -155,8 +157,8 @@ for (const { version, url } of postgresUrls()) {
       await waitFor(async () => (await backendOf(owner.storage).findEvents({})).length === 1, { what: "the prune" });
       assert.equal((await ready(outbox))[0], 200);
       assert.deepEqual(await relay.stop(), { succeeded: 2, dead: 1 });
-      await backendOf(outbox.storage).operations.rememberSuccesses();
-      const { announced } = await backendOf(owner.storage).operations.inspect();
+      await backendOf(outbox.storage).queries(successQueries).rememberSuccesses();
+      const { announced } = await backendOf(owner.storage).queries(checkQueries).inspect();
       assert.deepEqual(announced.map(({ receiverKey }) => receiverKey), ["note"]);
       assert.ok(!logs.everything.includes("42501"), logs.everything);
     });
@@ -235,7 +237,7 @@ for (const { version, url } of postgresUrls()) {
       ]);
       await given.say(findings[0]!.hint.replace("Grant it: ", ""));
       assert.deepEqual(
-        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: true }),
+        await backendOf(outbox.storage).missingPrivileges({ prunes: true, ordered: true }),
         [],
       );
       await using owner = given.asOwner();
@@ -249,11 +251,11 @@ for (const { version, url } of postgresUrls()) {
       await given.granted({ ...needed, events: ["select"] });
       await using outbox = given.asRole();
       assert.deepEqual(
-        await backendOf(outbox.storage).operations.missingPrivileges({ prunes: false, ordered: false }),
+        await backendOf(outbox.storage).missingPrivileges({ prunes: false, ordered: false }),
         [],
       );
       assert.deepEqual(
-        (await backendOf(outbox.storage).operations.missingPrivileges({ prunes: true, ordered: false })).map((
+        (await backendOf(outbox.storage).missingPrivileges({ prunes: true, ordered: false })).map((
           { what },
         ) => what),
         ["update and delete events"],

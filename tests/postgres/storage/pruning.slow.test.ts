@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import { choose } from "../../../src/storage/sql/prune.ts";
-import type { PruneRule } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import { createOutbox, pruneEvents } from "../../../mod.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { postgresUrls } from "../../support/databases.ts";
@@ -11,6 +10,9 @@ import { firedInVain, ofArm, request } from "../../suite/storage/prune.ts";
 import { aDelivery, anEvent, range, succeeded } from "../../suite/storage/samples.ts";
 import { pruneAmong } from "../../suite/storage/stale_prune.ts";
 import { drivers, GivenSchema } from "./given.ts";
+import { choose, pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
 
 const arms = Object.keys(ofArm) as PruneRule[];
 const later = () => BigInt(Date.now() + 100 * 86_400_000) * 1000n;
@@ -36,10 +38,13 @@ for (const { version, url } of postgresUrls()) {
         for (const maxRows of [100, 3]) {
           const id = await paid(storage, rule, keys);
           const asked = request(rule, { maxRows });
-          const candidates = await storage.operations.pruneCandidates!(asked, later());
+          const candidates = await storage.queries(pruneQueries).candidates(asked, later());
           const choice = choose(candidates, asked);
           assert.deepEqual([choice.ids, choice.part], [[id], maxRows === 3 ? 3 : null]);
-          await storage.reopen([{ eventId: id, deliveries: [aDelivery({ id }, { receiverKey: "c" })] }]);
+          await storage.queries(replayQueries).reopen([{
+            eventId: id,
+            deliveries: [aDelivery({ id }, { receiverKey: "c" })],
+          }]);
           const batch = await pruneAmong(storage, candidates, asked, later());
           assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${rule}, ${maxRows} rows`);
           assert.equal((await storage.findDeliveries({ eventId: id })).length, 5);
@@ -58,7 +63,7 @@ for (const { version, url } of postgresUrls()) {
     const id = await firedInVain(storage);
     for (const maxRows of [100, 2]) {
       const asked = request("ordinary", { maxRows });
-      const candidates = await storage.operations.pruneCandidates!(asked, later());
+      const candidates = await storage.queries(pruneQueries).candidates(asked, later());
       const choice = choose(candidates, asked);
       assert.deepEqual(choice.ids, [id]);
       const stopped = { ...asked, blockingReceivers: ["b"] };
@@ -90,16 +95,19 @@ for (const { version, url } of postgresUrls()) {
     for (const _ of range(3)) ids.push(await paid(given.storage, "ordinary", ["a", "b"]));
     await given.begin(async (client) => {
       await given.say(client, `select 1 from ${given.table("events")} where id = '${ids[1]}' for no key update`);
-      const { operations } = given.storage;
-      assert.deepEqual(await operations.prune(request("ordinary"), later()), { events: 2, deliveries: 4, next: null });
+      assert.deepEqual(await given.storage.queries(pruneQueries).prune(request("ordinary"), later()), {
+        events: 2,
+        deliveries: 4,
+        next: null,
+      });
       // Alone, and bigger than a batch.
-      assert.deepEqual(await operations.prune(request("ordinary", { maxRows: 1 }), later()), {
+      assert.deepEqual(await given.storage.queries(pruneQueries).prune(request("ordinary", { maxRows: 1 }), later()), {
         events: 0,
         deliveries: 0,
         next: null,
       });
     });
-    assert.equal((await given.storage.operations.prune(request("ordinary"), later())).events, 1);
+    assert.equal((await given.storage.queries(pruneQueries).prune(request("ordinary"), later())).events, 1);
   });
 
   describe(`bulk pruning, Postgres ${version}`, () => {
@@ -234,7 +242,7 @@ for (const { version, url } of postgresUrls()) {
 
     const readsOf = async (call: StorageCall) => reads(await dryRun(given.place.url, given.place.schema, call));
     const readsOfSearch = (rule: PruneRule) =>
-      readsOf(({ operations }) => operations.pruneCandidates(request(rule, { expiringReceivers: [] })));
+      readsOf((storage) => storage.queries(pruneQueries).candidates(request(rule, { expiringReceivers: [] })));
 
     /** What each statement reads that locks or deletes these events, which have two deliveries each. */
     async function readsOfBatch(ids: readonly string[], maxRows: number): Promise<[key: string, rows: number][]> {
@@ -290,8 +298,8 @@ for (const { version, url } of postgresUrls()) {
           given.table("receiver_successes")
         } values ('', now() - interval '11 minutes') on conflict do nothing`);
         const calls: StorageCall[] = [
-          ({ operations }) => operations.lastSuccesses(["a", "b"]),
-          ({ operations }) => operations.rememberSuccesses(),
+          (storage) => storage.queries(successQueries).lastSuccesses(["a", "b"]),
+          (storage) => storage.queries(successQueries).rememberSuccesses(),
         ];
         for (const call of calls) {
           const read = await readsOf(call);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import type { Row } from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
-import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/fragments.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";
 import {
   allSentToPostgres,
@@ -11,6 +11,12 @@ import {
   type StorageCall,
 } from "../../support/sent_statements.ts";
 import { isolatedSchema } from "./given.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { breakerQueries } from "../../../src/delivery/breaker/queries.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { eventLogQueries } from "../../../src/storage/sql/queries/event_log.ts";
+import { sharedQueries } from "../../../src/operations/shared/queries.ts";
+import { lookupQueries } from "../../../src/operations/inspect/lookup_queries.ts";
 
 interface Node {
   readonly "Node Type": string;
@@ -87,14 +93,18 @@ for (const { version, url } of postgresUrls()) {
     for (const statistics of ["of another hour", "of this moment"]) {
       it(`health reads only owed and dead rows through partial indexes; statistics ${statistics}`, async () => {
         if (statistics === "of this moment") await place.sql.unsafe(`analyze ${place.schema}.deliveries`);
-        const reads = await explained((storage) => storage.health());
+        const reads = await explained((storage) => storage.queries(monitorQueries).health());
         assert.deepEqual([...reads.keys()].sort(), ["deliveries_ended", "deliveries_owed"], [...reads].join(" "));
         assert.ok(reads.get("deliveries_owed")! <= OWED + 2 * KEYS + 1, `${reads.get("deliveries_owed")} owed`);
         assert.ok(reads.get("deliveries_ended")! <= 2 * (DEAD + KEYS) + 1, `${reads.get("deliveries_ended")} ended`);
       });
 
       it(`health counts one receiver at a time, without joining its rows; statistics ${statistics}`, async () => {
-        const { text, values } = await sentToPostgres(place.url, place.schema, (storage) => storage.health());
+        const { text, values } = await sentToPostgres(
+          place.url,
+          place.schema,
+          (storage) => storage.queries(monitorQueries).health(),
+        );
         const [row] = await place.sql.unsafe(`explain (analyze, timing off, format json) ${text}`, values);
         const joins = [...nodesOf(row!["QUERY PLAN"][0].Plan)].filter((node) => node["Node Type"] === "Nested Loop");
         const joined = Math.max(...joins.map((node) => node["Actual Rows"]));
@@ -103,13 +113,17 @@ for (const { version, url } of postgresUrls()) {
 
       it(`a circuit breaker reads only the newest deliveries; statistics ${statistics}`, async () => {
         const destination = { receiverKey: "r1", target: "" };
-        const reads = await explained((storage) => storage.destinations.newestOutcomes(destination, 100));
+        const reads = await explained((storage) => storage.queries(breakerQueries).newestOutcomes(destination, 100));
         const total = [...reads.values()].reduce((sum, rows) => sum + rows);
         assert.ok(total <= 25_000, [...reads].join(" "));
       });
 
       it(`check reads only owed rows and their events; statistics ${statistics}`, async () => {
-        const sent = await allSentToPostgres(place.url, place.schema, ({ operations }) => operations.inspect());
+        const sent = await allSentToPostgres(
+          place.url,
+          place.schema,
+          (storage) => storage.queries(checkQueries).inspect(),
+        );
         const [counting, ...others] = sent.filter(({ text }) => text.includes(".deliveries"));
         assert.deepEqual(others, []);
         const reads = await readsBy(counting!);
@@ -121,12 +135,14 @@ for (const { version, url } of postgresUrls()) {
 
     it("a search reads only its window of events, even without statistics", async () => {
       const range = { ...ALL_EVENTS, order: "desc" } as const;
-      const reads = await explained(({ operations }) => operations.eventLog!.windowEnd(range, 9_999));
+      const reads = await explained((storage) => storage.queries(eventLogQueries).windowEnd(range, 9_999));
       assert.deepEqual([...reads], [["events_pkey", 10_000]]);
     });
 
     it("counting a receiver's running deliveries reads no successes", async () => {
-      const reads = await explained(({ operations }) => operations.eventLog!.countByStatus({ receiverKeys: ["r1"] }));
+      const reads = await explained((storage) =>
+        storage.queries(sharedQueries).countByStatus({ receiverKeys: ["r1"] })
+      );
       assert.deepEqual([...reads.keys()], ["deliveries_owed"]);
     });
 
@@ -149,17 +165,17 @@ for (const { version, url } of postgresUrls()) {
     });
 
     it("child events are found through the causation index", async () => {
-      const reads = await explained(({ operations }) => operations.causedBy("an id", 10));
+      const reads = await explained((storage) => storage.queries(lookupQueries).causedBy("an id", 10));
       assert.deepEqual([...reads.keys()], ["events_causation"]);
     });
 
     it("latest events and unknown ids are found through id indexes", async () => {
-      const latest = await explained(({ operations }) => operations.latestEvents(10));
+      const latest = await explained((storage) => storage.queries(lookupQueries).latestEvents(10));
       assert.deepEqual([...latest], [["events_pkey", 10]]);
       const id = "01890a5d-ac96-774b-bcce-b302099a8057";
-      const events = await explained(({ operations }) => operations.unknownEvents([id]));
+      const events = await explained((storage) => storage.queries(lookupQueries).unknownEvents([id]));
       assert.deepEqual([...events.keys()].sort(), ["events_pkey"]);
-      const deliveries = await explained(({ operations }) => operations.unknownDeliveries(["0"]));
+      const deliveries = await explained((storage) => storage.queries(lookupQueries).unknownDeliveries(["0"]));
       assert.deepEqual([...deliveries.keys()].sort(), ["deliveries_pkey", "history_id"]);
     });
   });

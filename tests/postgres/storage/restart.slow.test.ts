@@ -9,6 +9,7 @@ import { postgresUrls } from "../../support/databases.ts";
 import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { startPostgres } from "../../support/postgres_server.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const receivers = [{ key: "a", leaseMs: 500 }, { key: "b", leaseMs: 500 }];
 
@@ -87,7 +88,7 @@ for (const [name, driver] of Object.entries(drivers)) {
       await waitFor(async () => {
         await deliver(storage, driver.say).catch(() => {});
         // It may still be recovering.
-        const health = await storage.health().catch(() => null);
+        const health = await storage.queries(monitorQueries).health().catch(() => null);
         return health?.owed === 0;
       }, { what: "everything to be paid" });
       const query = () => admin`select count(*)::int as all, count(distinct delivery)::int as once from effects`;

@@ -5,7 +5,7 @@ import { createOutbox, event, fire, fireAll, pruneEvents, receiver } from "../..
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
-import { ALL_EVENTS } from "../../../src/storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../../../src/storage/sql/fragments.ts";
 import { openAsRole } from "../../suite/outbox/open_as_role.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";
@@ -13,6 +13,15 @@ import { aDelivery, anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { allSentToPostgres } from "../../support/sent_statements.ts";
 import { allTextsOf } from "../../support/statement_texts.ts";
+import { applicationQueries } from "../../../src/storage/sql/queries/applications.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { pauseQueries } from "../../../src/storage/sql/queries/pauses.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { eventLogQueries } from "../../../src/storage/sql/queries/event_log.ts";
+import { deliveryQueries } from "../../../src/operations/inspect/delivery_queries.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
+import { summaryQueries } from "../../../src/operations/summaries/queries.ts";
 
 /** Makes each call on which a process that only fires depends. */
 async function produce(storage: Backend): Promise<void> {
@@ -25,24 +34,23 @@ async function produce(storage: Backend): Promise<void> {
   });
   await storage.findEvents({ ids: [one.id] });
   await storage.announce({ app: "shop", release: "", receivers: ["note"] });
-  await backendOf(storage).applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
+  await backendOf(storage).queries(applicationQueries).declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
   // Needed for the readiness probe.
   await storage.pendingMigrations();
 }
 
 /** Reads every table by the statements that are built for each call. */
 async function readEverything(storage: Backend): Promise<void> {
-  const { operations, samples, inbox } = storage;
-  await storage.health();
+  await storage.queries(monitorQueries).health();
   await storage.findDeliveries({});
-  await storage.pauses!.read();
-  await storage.heartbeats!.read();
-  await operations.inspect();
-  await operations.eventLog!.headers(ALL_EVENTS, {}, 1);
-  await operations.deliveryLog!.list({}, 1);
-  await operations.erasure!.findRanks("key");
-  await samples.messageErrors(1);
-  await inbox.seen();
+  await storage.queries(pauseQueries).read();
+  await storage.queries(heartbeatQueries).read();
+  await storage.queries(checkQueries).inspect();
+  await storage.queries(eventLogQueries).headers(ALL_EVENTS, {}, 1);
+  await storage.queries(deliveryQueries).list({}, 1);
+  await storage.queries(erasureQueries).findRanks("key");
+  await storage.queries(summaryQueries).messageErrors(1);
+  await storage.queries(monitorQueries).seenConsumers();
 }
 
 async function textsOfProducer(url: string, schema: string): Promise<string[]> {
@@ -140,9 +148,15 @@ for (const { version, url } of postgresUrls()) {
       await using database = await openAsRole(url, "producer");
       await database.query(`drop table ${database.table("declarations")}`);
       await database.query(database.storage.migrations[11]!.sql);
-      const { applications } = backendOf(database.storage);
-      await applications.declare("shop", [{ kind: "fires", name: "", definition: "{}" }]);
-      assert.deepEqual((await applications.declarations()).map(({ app }) => app), ["shop"]);
+      await backendOf(database.storage).queries(applicationQueries).declare("shop", [{
+        kind: "fires",
+        name: "",
+        definition: "{}",
+      }]);
+      assert.deepEqual(
+        (await backendOf(database.storage).queries(applicationQueries).declarations()).map(({ app }) => app),
+        ["shop"],
+      );
     });
 
     for (const table of ["receivers", "declarations"] as const) {

@@ -6,6 +6,7 @@ import { coreOf } from "../../../src/core.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { routingQueries } from "../../../src/delivery/routing_queries.ts";
 
 const BACKLOG = 2000;
 /** Long keys make their index deeper than the target's queue, and so less attractive to the planner. */
@@ -33,8 +34,14 @@ it("reads only the wanted keys of a backlog of unrouted events, although the tab
     };
     const before = await rowsRead();
     const search = { eventNames: ["changed"], ignoreBackoff: false, now: undefined, within };
-    const { routing } = coreOf(producer, "route").storage;
-    assert.equal((await routing.ofKeys(search, [keyOf(1), keyOf(2)], String(BACKLOG))).length, 2);
+    assert.equal(
+      (await coreOf(producer, "route").storage.queries(routingQueries).ofKeys(
+        search,
+        [keyOf(1), keyOf(2)],
+        String(BACKLOG),
+      )).length,
+      2,
+    );
     assert.equal(await rowsRead() - before, 2);
   });
 });

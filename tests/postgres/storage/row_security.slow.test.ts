@@ -79,7 +79,7 @@ describe("row-level security", () => {
       for (const { tablename } of tables) await shop.run(`alter table {}.${tablename} enable row level security`);
       const relay = shop.open("relay");
       const billing = shop.consumerOn(relay);
-      assert.equal((await backendOf(relay.storage).operations.rowSecurity!("consumer")).length, tables.length);
+      assert.equal((await backendOf(relay.storage).rowSecurity("consumer")).length, tables.length);
       for (
         const start of [
           () => startAndStopRelay(relay),

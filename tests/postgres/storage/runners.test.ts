@@ -5,12 +5,15 @@ import { type Backend, backendOf } from "../../../src/storage/contract/backend.t
 import { aDelivery, anEvent, dead } from "../../suite/storage/samples.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { GivenFile } from "../../core/storage/sqlite/given.ts";
+import { deliveryPageQueries } from "../../../src/storage/sql/queries/delivery_pages.ts";
+import { lookupQueries } from "../../../src/operations/inspect/lookup_queries.ts";
+import { sharedQueries } from "../../../src/operations/shared/queries.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const NOW = 1_800_000_000_000_000n;
 const MALFORMED = ["", "x", "-1", "1.5", "9223372036854775808"];
 
 async function checkArguments(storage: Backend): Promise<void> {
-  const { operations, inbox } = storage;
   const event = anEvent();
   await storage.transaction((tx) => storage.append(tx, [event], [aDelivery(event, { receiverKey: "r" })], NOW));
 
@@ -22,12 +25,12 @@ async function checkArguments(storage: Backend): Promise<void> {
   const { fence } = claimed!;
   await storage.settle([{ fence, settlement: dead() }], NOW);
   const deliveryIds = [...MALFORMED, fence.id, `0${fence.id}`];
-  const ended = await operations.ended({ status: "dead", deliveryIds, limit: 10 });
+  const ended = await storage.queries(deliveryPageQueries).ended({ status: "dead", deliveryIds, limit: 10 });
   assert.deepEqual(ended.map(({ id }) => id), [fence.id]);
-  assert.deepEqual(await operations.unknownDeliveries(deliveryIds), MALFORMED);
-  assert.deepEqual(await operations.eventLog!.countByStatus({ deliveryIds }), [["dead", 1]]);
-  assert.equal(await inbox.replay(MALFORMED), 0);
-  assert.equal(await inbox.deadContent!("x"), null);
+  assert.deepEqual(await storage.queries(lookupQueries).unknownDeliveries(deliveryIds), MALFORMED);
+  assert.deepEqual(await storage.queries(sharedQueries).countByStatus({ deliveryIds }), [["dead", 1]]);
+  assert.equal(await storage.queries(messageQueries).replay(MALFORMED), 0);
+  assert.equal(await storage.queries(messageQueries).deadContent("x"), null);
 }
 
 it("shared queries take fractional durations and malformed ids, libSQL", async () => {

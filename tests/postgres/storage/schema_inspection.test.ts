@@ -8,6 +8,7 @@ import { postgresTraffic } from "../../support/sent_statements.ts";
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import { GivenSchema } from "./given.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
 
 for (const { version, url } of postgresUrls()) {
   describe(`schema inspection, Postgres ${version}`, () => {
@@ -16,7 +17,13 @@ for (const { version, url } of postgresUrls()) {
       const { sql, schema } = given.place;
       // An inspection reports only what is missing, so repeat its queries to see all that exists.
       const existing: string[] = [];
-      for (const { text, values } of await postgresTraffic(url, schema, ({ operations }) => operations.inspect())) {
+      for (
+        const { text, values } of await postgresTraffic(
+          url,
+          schema,
+          (storage) => storage.queries(checkQueries).inspect(),
+        )
+      ) {
         const cells = (await sql.unsafe(text, values).values()).flat().map(String);
         if (cells.includes("table events")) {
           existing.push(...cells.filter((cell) => /^\w+ (?!migrations|notes)/.test(cell)));
@@ -33,7 +40,7 @@ for (const { version, url } of postgresUrls()) {
         given.query(`create unique index concurrently notes_once on ${table} (note)`),
         /could not create unique index/,
       );
-      assert.deepEqual((await given.storage.operations.inspect()).invalidIndexes, ["notes_once"]);
+      assert.deepEqual((await given.storage.queries(checkQueries).inspect()).invalidIndexes, ["notes_once"]);
     });
 
     it("reports open transactions and their age at the given time", async () => {
@@ -41,7 +48,7 @@ for (const { version, url } of postgresUrls()) {
       await given.begin(async (client) => {
         await given.note(client, "a");
         const now = BigInt(Date.now() + 3_600_000) * 1000n;
-        const { heldSnapshots } = await given.storage.operations.inspect(now);
+        const { heldSnapshots } = await given.storage.queries(checkQueries).inspect(now);
         const long = heldSnapshots!.filter(({ by, heldMs }) => by === "transaction" && heldMs! > 3_500_000);
         assert.ok(long.length > 0, JSON.stringify(heldSnapshots));
         assert.match(long[0]!.name, /\(process \d+\)$/);
@@ -60,7 +67,7 @@ for (const { version, url } of postgresUrls()) {
           ({ max }) => postgres(max === 1 ? listener : url, { max, onnotice: () => {} }),
           { schema },
         ));
-        assert.equal(await storage.operations.receivesNotifications(hears ? HANG_LIMIT_MS : 300), hears);
+        assert.equal(await storage.queries(checkQueries).receivesNotifications(hears ? HANG_LIMIT_MS : 300), hears);
         await storage.close();
       }
     });
@@ -73,7 +80,7 @@ for (const { version, url } of postgresUrls()) {
       await given.query(`delete from ${ranks} where rank <= 60`);
       // Statistics are flushed lazily, so force a flush.
       await given.query("select pg_stat_force_next_flush()");
-      const { bloat, notifyQueueUsage } = await given.storage.operations.inspect();
+      const { bloat, notifyQueueUsage } = await given.storage.queries(checkQueries).inspect();
       assert.deepEqual(bloat!.find(({ table }) => table === "ranks"), { table: "ranks", dead: 60, live: 40 });
       assert.ok(notifyQueueUsage! >= 0 && notifyQueueUsage! <= 1);
     });

@@ -88,7 +88,7 @@ for (const mayRead of [true, false]) {
       if (!mayRead) await shop.run(REVOKE);
       await consume(shop.consumerOn(shop.open("owner")), "bad");
       await shop.run("alter sequence {}.dead_messages_id_seq restart; revoke all on {}.history from {}_relay");
-      const faults = await backendOf(shop.open("relay").storage).operations.laggingSequences!("consumer");
+      const faults = await backendOf(shop.open("relay").storage).laggingSequences("consumer");
       assert.deepEqual(faults.map(({ what }) => /\w+_id_seq/.exec(what)![0]), ["dead_messages_id_seq"]);
     });
 
@@ -104,7 +104,7 @@ for (const mayRead of [true, false]) {
         });
         try {
           for (let n = 0; n < 20; n++) {
-            assert.deepEqual(await backendOf(storage).operations.laggingSequences!("consumer"), []);
+            assert.deepEqual(await backendOf(storage).laggingSequences("consumer"), []);
           }
         } finally {
           isDone = true;

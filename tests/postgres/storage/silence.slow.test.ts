@@ -14,6 +14,8 @@ import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { timingOut } from "../../support/manual_time.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 const { version, url } = postgresUrls()[0]!;
 
@@ -141,7 +143,10 @@ for (const driver of drivers) {
         await waitFor(async () => await given.events() === 1, { what: "the commit" });
         await timingOut(firing);
         const [row] = await given.storage.findDeliveries({});
-        const cancelling = assert.rejects(given.losingCommit(how).operations.cancel([row!.id], "no"), OutcomeUnknown);
+        const cancelling = assert.rejects(
+          given.losingCommit(how).queries(cancellationQueries).cancel([row!.id], "no"),
+          OutcomeUnknown,
+        );
         const statusNow = async () => (await given.storage.findDeliveries({ deliveryId: row!.id }))[0]!.status;
         await waitFor(async () => await statusNow() === "cancelled", { what: "the second commit" });
         await timingOut(cancelling);
@@ -177,9 +182,12 @@ for (const driver of drivers) {
       await busy.promise;
     });
     await taken.promise;
-    await assert.rejects(storage.operations.cancel([row!.id], "no"), DatabaseUnreachable);
+    await assert.rejects(storage.queries(cancellationQueries).cancel([row!.id], "no"), DatabaseUnreachable);
     await assert.rejects(
-      storage.reopen([{ eventId: row!.eventId, deliveries: [aDelivery({ id: row!.eventId }, { receiverKey: "b" })] }]),
+      storage.queries(replayQueries).reopen([{
+        eventId: row!.eventId,
+        deliveries: [aDelivery({ id: row!.eventId }, { receiverKey: "b" })],
+      }]),
       DatabaseUnreachable,
     );
     busy.resolve();

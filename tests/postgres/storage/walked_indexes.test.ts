@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
 import postgres, { type Sql } from "postgres";
-import type { PruneRule } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
@@ -12,6 +12,10 @@ import { postgresUrls } from "../../support/databases.ts";
 import { allSentToPostgres, type StorageCall } from "../../support/sent_statements.ts";
 import { HANG_LIMIT_MS, takeTime } from "../../support/wait_for.ts";
 import { GivenSchema, isolatedSchema } from "./given.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
 
 interface Node {
   readonly "Index Name"?: string;
@@ -69,13 +73,17 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
     take: (storage) => storage.take({ fence: LOST, worker: "task", leaseMs: 1 }),
     "claim by id": (storage) => storage.claimOnly({ ...claim, only: { deliveryIds: [LOST.id] } }),
     "claim by event": (storage) => storage.claimOnly({ ...claim, only: { eventIds: [event.id] } }),
-    cancel: ({ operations }) => operations.cancel([LOST.id], "why"),
+    cancel: (storage) => storage.queries(cancellationQueries).cancel([LOST.id], "why"),
     "outrank a message": (storage) => storage.transaction((tx) => storage.inbox.markStale(tx, aMessage("a"))),
     "open a message": (storage) => storage.transaction((tx) => storage.inbox.open(tx, LOST, HANG_LIMIT_MS)),
     "settle a message": ({ inbox }) => inbox.settle(LOST, { kind: "processed" }),
     "renew messages": ({ inbox }) => inbox.renew([LOST], 1),
-    "reconcile messages": ({ inbox }) => inbox.reconcile([LOST.id]),
-    reopen: (storage) => storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { receiverKey: "x" })] }]),
+    "reconcile messages": (storage) => storage.queries(messageQueries).reconcile([LOST.id]),
+    reopen: (storage) =>
+      storage.queries(replayQueries).reopen([{
+        eventId: event.id,
+        deliveries: [aDelivery(event, { receiverKey: "x" })],
+      }]),
   };
   for (const [outcome, settlement] of Object.entries(OUTCOMES)) {
     calls[`settle ${outcome}`] = (storage) => storage.settle([{ fence: LOST, settlement }]);
@@ -93,7 +101,7 @@ async function lookups(given: GivenSchema): Promise<Record<string, StorageCall>>
   calls["acknowledge with mixed outcomes"] = (storage) =>
     finish(storage.acknowledgeAll(mixed, LIMITS), [succeeded, released]);
   for (const rule of Object.keys(ofArm) as PruneRule[]) {
-    calls[`find ${rule} events to prune`] = ({ operations }) => operations.pruneCandidates(request(rule));
+    calls[`find ${rule} events to prune`] = (storage) => storage.queries(pruneQueries).candidates(request(rule));
     // The event is owed, so each prune locks it, sends its delete and keeps it.
     const { id } = (await given.fire(1, "x"))[0]!;
     for (const [size, deliveries] of Object.entries({ small: 1, large: 10_000 })) {

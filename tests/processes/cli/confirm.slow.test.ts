@@ -18,6 +18,8 @@ import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
 import { UNRELATED } from "../../suite/outbox/samples.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 /** Runs a command, calls `meanwhile` at its prompt, confirms, and returns the output. */
 async function confirmAfter({ url }: Shop, args: string[], meanwhile: () => Promise<unknown>): Promise<string> {
@@ -74,7 +76,7 @@ describe("a confirmed command keeps to its preview", () => {
     await deliverPending(outbox);
     const shown = await confirmAfter(given, ["unblock", app("ordered"), "walk", "a"], async () => {
       await fire(outbox, Stepped({ key: "a", n: 1 }));
-      await backendOf(outbox.storage).operations.unblock("walk", "a");
+      await backendOf(outbox.storage).queries(blockedKeyQueries).unblock("walk", "a");
       await deliverPending(outbox);
     });
     assert.match(shown, /goes on past 0 dead deliveries/);
@@ -91,7 +93,10 @@ describe("a confirmed command keeps to its preview", () => {
     };
     await receive("previewed");
     await confirmAfter(given, ["messages", "discard"], () => receive("later"));
-    assert.deepEqual((await backendOf(storage).inbox.dead({ limit: 9 })).map(({ messageId }) => messageId), ["later"]);
+    assert.deepEqual(
+      (await backendOf(storage).queries(messageQueries).dead({ limit: 9 })).map(({ messageId }) => messageId),
+      ["later"],
+    );
   });
 
   for (const command of ["replay", "backfill"]) {

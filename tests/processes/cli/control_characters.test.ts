@@ -10,6 +10,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import makeOutbox, { Noted } from "../../support/cli/apps/controls.ts";
 import { app, commandHost } from "../../support/cli/command.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 const APP = app("controls");
 
@@ -25,7 +26,7 @@ async function seed(url: string): Promise<string> {
   const body = new TextEncoder().encode(JSON.stringify({ payload: { text: TEXT } }));
   await receiveMessage(consumer(NAME, { outbox, handlers }), { topic: NAME, id: TEXT, key: TEXT, headers: {}, body });
   const report = { kind: "relay", host: TEXT, release: TEXT, slots: 1, busySlots: 0, lanes: [NAME], receivers: [] };
-  await backendOf(storage).heartbeats!.write(
+  await backendOf(storage).queries(heartbeatQueries).write(
     TEXT,
     JSON.stringify({ ...report, waits: [], suspended: [], heldTargets: [] }),
     60_000,

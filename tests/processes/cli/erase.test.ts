@@ -8,6 +8,7 @@ import { startOnTerminal } from "../../support/terminal.ts";
 import bind, { Stepped } from "../../support/cli/apps/ordered.ts";
 import { commandHost } from "../../support/cli/command.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
 
 describe("owed erase", () => {
   it("confirms, keeps to its preview, and reports a running delivery", async () => {
@@ -57,7 +58,7 @@ describe("owed erase", () => {
     assert.deepEqual([all.events, all.causedEventIds], [2, []]);
 
     const interrupted = (await step(4))!;
-    await backendOf(storage).operations.erasure!.eraseEvents([interrupted]);
+    await backendOf(storage).queries(erasureQueries).eraseEvents([interrupted]);
     const once = await host.relay([
       fileURLToPath(new URL("../../support/cli/apps/ordered.ts", import.meta.url)),
       "--once",

@@ -8,6 +8,7 @@ import { openStorage } from "../../../src/cli/open_storage.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 it("a mistyped file URL exits with 4 and names the file; migrate creates it", async () => {
   await using file = temporaryFile("odw.db");
@@ -55,17 +56,17 @@ it("only migrate creates a file, for every URL form", async () => {
   await using file = temporaryFile("o wed.db");
   for (const url of [file.url, `file://${file.path.replace(" ", "%20")}`, pathToFileURL(file.path).href]) {
     const { storage } = await openStorage(url);
-    await assert.rejects(backendOf(storage).health(), DatabaseUnreachable, url);
+    await assert.rejects(backendOf(storage).queries(monitorQueries).health(), DatabaseUnreachable, url);
     assert.equal(existsSync(file.path), false, url);
     await storage.close();
   }
   const { storage } = await openStorage(file.url);
   await storage.migrate();
-  assert.equal((await backendOf(storage).health()).owed, 0);
+  assert.equal((await backendOf(storage).queries(monitorQueries).health()).owed, 0);
   await storage.close();
   for (const url of [file.url, `file://${file.path.replace(" ", "%20")}`]) {
     const again = backendOf((await openStorage(url)).storage);
-    assert.equal((await again.health()).owed, 0, url);
+    assert.equal((await again.queries(monitorQueries).health()).owed, 0, url);
     await again.close();
   }
 });

@@ -7,6 +7,7 @@ import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { relay } from "../../support/cli/command.ts";
 import { places, shop } from "../../support/cli/shop.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
 
 for (const [name, open] of Object.entries(places)) {
   describe(`a command line that names no application, on ${name}`, () => {
@@ -46,7 +47,9 @@ for (const [name, open] of Object.entries(places)) {
       );
       assert.equal(code, 2);
       await given.bare("requeue", "--receiver", "fail");
-      const announced = (await backendOf(given.outbox.storage).operations.inspect()).announced.map(({ app }) => app);
+      const announced = (await backendOf(given.outbox.storage).queries(checkQueries).inspect()).announced.map((
+        { app },
+      ) => app);
       assert.deepEqual([...new Set(announced)], ["app"], "Only the relay has announced its receivers");
     });
 

@@ -8,6 +8,7 @@ import { startProcess } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { consume, type Orders } from "./crasher.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 /** A migrated database of a test's own. */
 class Fixture implements AsyncDisposable {
@@ -124,14 +125,13 @@ for (const kind of ["Postgres", "libSQL"]) {
         await place.crash({ ...outside, holds });
         assert.equal(await place.effects(), effects);
         assert.deepEqual(await place.receive(outside), ["duplicate"], "Not by the broker's copy");
-        const { inbox } = backendOf(place.storage);
         const [gap] = await waitFor(async () => {
-          const gaps = await inbox.gaps({ limit: 10 });
+          const gaps = await backendOf(place.storage).queries(messageQueries).gaps({ limit: 10 });
           return gaps.length > 0 ? gaps : undefined;
         }, { what: "the claim to lapse" });
         assert.equal(gap?.messageId, "fact-1");
         assert.deepEqual(await place.receive({ ...outside, does: "retry" }), [], "Nor unasked");
-        assert.equal(await inbox.reconcile([gap!.id]), 1);
+        assert.equal(await backendOf(place.storage).queries(messageQueries).reconcile([gap!.id]), 1);
         assert.deepEqual(await place.receive({ ...outside, does: "retry" }), ["processed"]);
         assert.equal(await place.effects(), effects + 1);
       });

@@ -9,6 +9,8 @@ import { readText } from "../../support/source_files.ts";
 import { temporaryFile } from "../../support/databases.ts";
 import { findPages } from "../../support/doc_pages.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 /** A command in a page, and the JSON that it is said to print. */
 interface Printed {
@@ -59,7 +61,7 @@ describe("documented JSON output", () => {
     await backendOf(storage).announce({ app: "app", release: "2", receivers: ["elsewhere"] });
     const delivery = { receiverKey: "note", target: "acme", maxAttempts: 1, orderKey: null, dueAt: null };
     const later = { ...delivery, eventId: third!, dueInMs: 3_600_000 };
-    await backendOf(storage).reopen([{ eventId: third!, deliveries: [later] }]);
+    await backendOf(storage).queries(replayQueries).reopen([{ eventId: third!, deliveries: [later] }]);
     const report = {
       kind: "relay",
       host: "h",
@@ -71,7 +73,7 @@ describe("documented JSON output", () => {
       publishing: 0,
     };
     const lists = { lanes: ["default"], receivers: [], running: [], waits: [], suspended: [], heldTargets: [] };
-    await backendOf(storage).heartbeats!.write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
+    await backendOf(storage).queries(heartbeatQueries).write("w", JSON.stringify({ ...report, ...lists }), 3_600_000);
     const before = given.url.replace(/^file:/, "").replace(/\.db$/, "") + ".json";
     const { stdout } = await given.command("catalogue", "--json");
     await writeFile(before, stdout.replaceAll("cli.noted", "cli.gone"));

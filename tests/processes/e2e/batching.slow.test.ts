@@ -9,6 +9,7 @@ import { execute } from "./app.ts";
 import { Item, outbox as bind } from "./batching_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const ITEMS = 2000;
 
@@ -49,7 +50,7 @@ for (const kind of kinds) {
         frozen.kill("SIGSTOP");
       }
       const last = await relay("deno");
-      const settled = async () => (await backendOf(storage).health()).owed === 0;
+      const settled = async () => (await backendOf(storage).queries(monitorQueries).health()).owed === 0;
       await waitFor(settled, { what: "nothing to be owed", everyMs: 100 });
       frozen.kill("SIGCONT");
       for (const one of [frozen, last]) one.kill("SIGTERM");

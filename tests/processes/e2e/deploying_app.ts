@@ -8,6 +8,7 @@ import { ledgerOf } from "../../proof/app.ts";
 import { applicationStorage } from "../../support/application_storage.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 export type Release = "old" | "new";
 
@@ -69,7 +70,7 @@ async function fireUntilTold(release: Release): Promise<void> {
   // Leaves out the shared receiver, whose new rows the old relay postpones by 30 seconds. Takes the smallest backlog,
   // so that each of the others is owed something while this release's relay is away.
   const ownBacklog = async (): Promise<number> => {
-    const { receivers } = await storage.health();
+    const { receivers } = await storage.queries(monitorQueries).health();
     const owedTo = (key: string) => receivers.find(({ receiverKey }) => receiverKey === key)?.owed ?? 0;
     return Math.min(...OWED[release].filter((key) => key !== "stock").map(owedTo));
   };

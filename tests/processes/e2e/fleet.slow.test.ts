@@ -7,6 +7,7 @@ import { Work } from "./app.ts";
 import { requireInvariants } from "./invariants.ts";
 import { exitOf, kinds, openDeployment, runs } from "./deployment.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 for (const kind of kinds) {
   describe(`a fleet on ${kind}`, () => {
@@ -29,7 +30,7 @@ for (const kind of kinds) {
           if (runs(relay).length > 5) return true;
           if (
             [one, two].every(({ stdout }) => stdout.includes("fired 150")) &&
-            (await backendOf(here.outbox.storage).health()).owed === 0
+            (await backendOf(here.outbox.storage).queries(monitorQueries).health()).owed === 0
           ) {
             await here.outbox.transaction((tx) => fireAll(tx, Array.from({ length: 50 }, () => Work({ n: total++ }))));
           }

@@ -9,6 +9,7 @@ import { execute } from "./app.ts";
 import { outbox as bind, Step } from "./ordered_app.ts";
 import { exitOf, kinds } from "./deployment.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const KEYS = 100;
 /** Steps per key and transaction. */
@@ -64,7 +65,7 @@ for (const kind of kinds) {
       const allWork = async () => {
         if (began(killed!) > 200 && others.every((one) => began(one) > 0)) return true;
         // One relay can take all the work.
-        if ((await backendOf(storage).health()).owed === 0) await fireRound();
+        if ((await backendOf(storage).queries(monitorQueries).health()).owed === 0) await fireRound();
         return false;
       };
       await waitFor(allWork, { what: "each relay to have its part", everyMs: 50 });
@@ -88,7 +89,9 @@ for (const kind of kinds) {
         return Number(row!.done) === KEYS * stepsPerKey;
       };
       await waitFor(done, { what: "every step to be taken", everyMs: 200 });
-      await waitFor(async () => (await backendOf(storage).health()).owed === 0, { what: "nothing to be owed" });
+      await waitFor(async () => (await backendOf(storage).queries(monitorQueries).health()).owed === 0, {
+        what: "nothing to be owed",
+      });
       for (const one of others) one.kill("SIGTERM");
       for (const one of others) assert.deepEqual(await exitOf(one), { code: 0, signal: null });
       const steps = await query("select walker, n from steps order by id");

@@ -4,6 +4,7 @@ import { type Runtime, thisRuntime } from "../../support/processes.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { exitOf, type Kind, kinds, openDeployment, runs } from "./deployment.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** Asserts that two relays on one database share the work, finish it, and run no claim twice. */
 async function share(kind: Kind, runtimes: readonly [Runtime, Runtime]): Promise<void> {
@@ -15,7 +16,7 @@ async function share(kind: Kind, runtimes: readonly [Runtime, Runtime]): Promise
   // A polling relay can miss a whole batch, so keep firing until both have delivered.
   await waitFor(async () => {
     if (pieces >= 150 && runs(one).length > 0 && runs(two).length > 0) return true;
-    if (pieces >= 150 && (await backendOf(here.outbox.storage).health()).owed > 0) return false;
+    if (pieces >= 150 && (await backendOf(here.outbox.storage).queries(monitorQueries).health()).owed > 0) return false;
     await here.work(50);
     pieces += 50;
     return false;

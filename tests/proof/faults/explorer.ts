@@ -14,6 +14,7 @@ import { type Fault, Gate } from "./gate.ts";
 import { checkMessages } from "./messages.ts";
 import { gatedWorkload } from "./gated_workload.ts";
 import { expectations, LEASE_MS, SECTIONS, Workload } from "./workload.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** A fault at a point of a section. */
 export interface Injection {
@@ -118,7 +119,7 @@ export class Explorer implements AsyncDisposable {
     // The server may still be running the dead process's last statement.
     const isDrained = async () => {
       await finisher.deliver();
-      const { owed, scheduled } = await backendOf(storage).health();
+      const { owed, scheduled } = await backendOf(storage).queries(monitorQueries).health();
       return owed + scheduled === 0;
     };
     await waitFor(isDrained, { what: "the backlog to drain" }).catch(() => {});

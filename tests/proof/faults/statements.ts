@@ -7,7 +7,6 @@ import { turnStatements } from "../../../src/storage/postgres/statements/ordered
 import { fireStatements as fireOnPostgres } from "../../../src/storage/postgres/statements/fire.ts";
 import { inboxStatements as inboxOnPostgres } from "../../../src/storage/postgres/statements/inbox.ts";
 import { messageStatements } from "../../../src/storage/postgres/statements/messages.ts";
-import { pruneStatements as pruneOnPostgres } from "../../../src/storage/postgres/statements/prune.ts";
 import { reopenStatements as reopenOnPostgres } from "../../../src/storage/postgres/statements/reopen.ts";
 import { settleStatements as settleOnPostgres } from "../../../src/storage/postgres/statements/settle.ts";
 import { RESTORE_ROLE, switchRole } from "../../../src/storage/postgres/statements/fragments/session.ts";
@@ -17,7 +16,6 @@ import { claimStatements } from "../../../src/storage/sqlite/statements/claim.ts
 import { orderedStatements } from "../../../src/storage/sqlite/statements/claim_ordered.ts";
 import { fireStatements } from "../../../src/storage/sqlite/statements/fire.ts";
 import { inboxStatements } from "../../../src/storage/sqlite/statements/inbox.ts";
-import { pruneStatements } from "../../../src/storage/sqlite/statements/prune.ts";
 import { reopenStatements } from "../../../src/storage/sqlite/statements/reopen.ts";
 import { settleStatements } from "../../../src/storage/sqlite/statements/settle.ts";
 import { tablesOf } from "../../../src/storage/sqlite/statements/tables.ts";
@@ -33,6 +31,23 @@ export interface KnownStatements {
   nameOf(sql: string): string;
 }
 
+/** The statements of a prune, which are built for each call, by a part of their text. The first match counts. */
+const PRUNE_STATEMENTS: Record<"Postgres" | "SQLite", Record<string, RegExp>> = {
+  Postgres: {
+    prunable: /^select .* named where named\.id /,
+    lockPrunable: /^select .* order by event\.id for update skip locked$/,
+    prune: /^with locked_events as materialized /,
+    prunePart: /^with large_event as materialized /,
+  },
+  SQLite: {
+    prunable: /^select .* named where named\.id /,
+    rememberPruned: /^insert into .* select pruned\.receiver_key/,
+    pruneDeliveries: /^delete from .* select pruned\.id /,
+    pruneEmptiedEvents: /^delete from \S+ as event /,
+    markPartlyPruned: /^update \S+ set retention_seconds /,
+  },
+};
+
 /** All statements of a backend, under the names that they have in its sources. */
 export function knownStatements(kind: Kind): KnownStatements {
   const [all, methods] = kind === "Postgres" ? onPostgres() : onSqlite();
@@ -42,14 +57,20 @@ export function knownStatements(kind: Kind): KnownStatements {
   const cached = kind === "Postgres" ? [acknowledgeOnPostgres, inboxOnPostgres, messageStatements] : [];
   const variants = cached.flatMap((statementsOn) => allTextsOf(statementsOn('"owed"', 1)));
   const ofMethods = methods.flatMap(allTextsOf);
+  const ofPrune = Object.entries(PRUNE_STATEMENTS[kind === "Postgres" ? kind : "SQLite"]);
   return {
-    methods: [...new Set(ofMethods.map(([, text]) => byText.get(text)!))],
+    methods: [...new Set(ofMethods.map(([, text]) => byText.get(text)!)), ...ofPrune.map(([name]) => name)],
     nameOf: (sql) => {
       const known = byText.get(sql);
       if (known !== undefined) return known;
       if (!/^\s*(select|insert|update|delete|with)\b.*owed[._"]/is.test(sql) || sql.includes("ledger_")) {
         return /\w+/.exec(sql)?.[0].toLowerCase() ?? "nothing";
       }
+      const [pruning] = ofPrune.find(([, pattern]) => pattern.test(sql)) ?? [];
+      if (pruning !== undefined) return pruning;
+      if (
+        /^with rows_to_update as |^update \S+ as \w+ not indexed .* from json_each\(\?\d+\) listed\) and \(/.test(sql)
+      ) return "updateRows";
       // The reads that all backends share are built for each call. SQLite's search for candidates is not one of them.
       if (sql.startsWith("select ") && !sql.includes(" as candidates from ")) return "read";
       const name = nearest(sql, [...texts, ...variants]);
@@ -75,7 +96,6 @@ function onPostgres(): [object, object[]] {
       settleOnPostgres(schema),
       acknowledgeOnPostgres(schema),
       reopenOnPostgres(schema),
-      pruneOnPostgres(schema),
       inboxOnPostgres(schema),
     ],
   ];
@@ -92,7 +112,6 @@ function onSqlite(): [object, object[]] {
       orderedStatements,
       settleStatements,
       reopenStatements,
-      pruneStatements,
       inboxStatements,
     ]
       .map((of) => of(tables)),

@@ -56,10 +56,10 @@ export const cancellationMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/attempt/attempt.ts", OUTBOX, [
     ["a claim with a request does not start", "= delivery.cancelReason ?", "= false ?", "if its worker dies"],
   ]),
-  ...mutantsOf("src/operations/recover/cancel.ts", OUTBOX, [
+  ...mutantsOf("src/operations/cancel/cancel.ts", OUTBOX, [
     ["a receiver does not cancel itself", "[...ownIds, ", "[", "cancels its own deliveries"],
   ]),
-  ...mutantsOf("src/operations/recover/replay.ts", OUTBOX, [
+  ...mutantsOf("src/operations/replay/replay.ts", OUTBOX, [
     ["a replay drops old requests", "await core.storage.operations.pruneCancellations()", "void 0", "can be replayed"],
   ]),
   ...mutantsOf("src/storage/postgres/statements/cancellation.ts", POSTGRES, [

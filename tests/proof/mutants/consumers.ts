@@ -62,7 +62,7 @@ export const consumerMutants: readonly Mutant[] = [
     ["MySQL: a waiting message is not unblocked", "<> ${waitsForKey}", "<= ${waitsForKey}", NOT_UNBLOCKED],
     ["MySQL: a replayed message waits for its turn", "if(message.blocks_key,", "if(false,", REPLAYED],
   ]),
-  ...mutantsOf("src/operations/recover/advance_key.ts", SQLITE, [
+  ...mutantsOf("src/operations/messages/advance_key.ts", SQLITE, [
     ["passing a turn locks the key", "    await lockKey(owner, tx, key);\n", "", "while it is being passed", POSTGRES],
     ["a replayed message takes the turn from a failing one", "isSecondOlder && !first.isClaimed", "false", REPLAYED],
     ["stalled keys are advanced", "if (await advanceKey(owner, key))", "if (!key)", "died before passing the turn"],

@@ -14,7 +14,7 @@ export const dismissMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/statements/operations.ts", "tests/mysql/storage/conformance.test.ts", [
     ["MySQL: a dismissal skips reopened rows", RECHECK, "true", STATES],
   ]),
-  ...mutantsOf("src/operations/recover/dismiss.ts", "tests/core/dashboard/libsql.test.ts", [
+  ...mutantsOf("src/operations/requeue/dismiss.ts", "tests/core/dashboard/libsql.test.ts", [
     [
       "a dismissal keeps to its preview",
       "confirmed?.includes(row.id, row.completedAt) ?? true",

@@ -80,10 +80,10 @@ export const erasureMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/sqlite/statements/stranded.ts", SQLITE, [
     ["SQLite: a leased row without an event is kept", 'and ${hasNoLiveLease("delivery", now)}', "", STRANDED],
   ]),
-  ...mutantsOf("src/operations/remove/erasure_run.ts", SQLITE, [
+  ...mutantsOf("src/operations/erase/erasure_run.ts", SQLITE, [
     ["maintenance records that effects are unreported", "hasEffects ? digests : undefined", "undefined", UNLISTED],
   ]),
-  ...mutantsOf("src/operations/remove/cleanup_plan.ts", SQLITE, [
+  ...mutantsOf("src/operations/prune/cleanup_plan.ts", SQLITE, [
     [
       "a prune searches again after a step",
       "this.#isOutdated = willRun",
@@ -97,7 +97,7 @@ export const erasureMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
     ["a claim cancels a row of an erased event", "isErased(event)", "false", "whose erasure left no request"],
   ]),
-  ...mutantsOf("src/operations/remove/erasure_run.ts", POSTGRES, [
+  ...mutantsOf("src/operations/erase/erasure_run.ts", POSTGRES, [
     ["an erasure stays open while a message is locked", "!locked.has(id)", "true", "found again by its event's actor"],
     ["an erasure stays open until its effects are reported", "effects.length > 0", "false", "events of every batch"],
     [

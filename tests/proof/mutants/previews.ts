@@ -11,10 +11,10 @@ export const previewMutants: readonly Mutant[] = [
     ["a preview includes only its own rows", "this.#rows.has(key)", "true", "a lower id that commits", ON_POSTGRES],
     ["a preview excludes a second death", "since > this.takenAt", "false", "died after the preview"],
   ]),
-  ...mutantsOf("src/operations/recover/cancel.ts", FORMS, [
+  ...mutantsOf("src/operations/cancel/cancel.ts", FORMS, [
     ["a confirmed cancel skips reopened rows", "confirmed?.takenAt", "undefined", REPLAYED],
   ]),
-  ...mutantsOf("src/operations/recover/unblock.ts", FORMS, [
+  ...mutantsOf("src/operations/requeue/unblock.ts", FORMS, [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
   ...mutantsOf("src/storage/sql/prune.ts", FORMS, [

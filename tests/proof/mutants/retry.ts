@@ -38,10 +38,10 @@ export const retryMutants: readonly Mutant[] = [
       SCHEDULED,
     ],
   ]),
-  ...mutantsOf("src/operations/recover/retry.ts", SQLITE, [
+  ...mutantsOf("src/operations/requeue/retry.ts", SQLITE, [
     ["a confirmed retry skips a second failure", "row.id, row.changedAt", "row.id", "failed after the preview"],
   ]),
-  ...mutantsOf("src/operations/recover/reopen_preview.ts", SQLITE, [
+  ...mutantsOf("src/operations/replay/reopen_preview.ts", SQLITE, [
     [
       "a confirmed replay skips a second settlement",
       "(delivery), settledAt)",

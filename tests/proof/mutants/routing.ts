@@ -23,7 +23,7 @@ export const routingMutants: readonly Mutant[] = [
     ["a relay routes only the events that it declares", "registry.events.has(name) &&", "", "left untouched"],
     ["a relay leaves an event to the worker that has its receiver", "!listed.has(name)", "true", "has listed one"],
   ]),
-  ...mutantsOf("src/operations/recover/cancel.ts", SUITE, [
+  ...mutantsOf("src/operations/cancel/cancel.ts", SUITE, [
     [
       "a cancellation looks again after it has met an unrouted event",
       "if (!dryRun) done = await cancelExisting(core, filter, ownIds, options, within, done);",
@@ -32,7 +32,7 @@ export const routingMutants: readonly Mutant[] = [
     ],
     ["an inline receiver spares later events", "caller.routingId !== undefined", "false", "fired after its own"],
   ]),
-  ...mutantsOf("src/operations/remove/prune_policy.ts", SUITE, [
+  ...mutantsOf("src/operations/prune/prune_policy.ts", SUITE, [
     [
       "a prune keeps an unrouted event that a relay has declared",
       "awaitedEvents: awaitedEvents(core, declarations, profiles)",

@@ -2,10 +2,9 @@
  * A storage in memory, with only what firing, relays, eager delivery and pausing need. It answers as SQLite does, which
  * progress.slow.test.ts checks by comparing timelines. It has no rollback, row locks, dead rows or payload limit.
  */
-import type { StorageHeartbeats } from "../../../src/storage/contract/heartbeats.ts";
 import type { LimitRecord, StorageLimits } from "../../../src/storage/contract/limits.ts";
 import type { ClaimedInOrder } from "../../../src/storage/contract/ordered.ts";
-import type { PauseRecord, StoragePauses } from "../../../src/storage/contract/pauses.ts";
+import { pauseQueries, type PauseRecord } from "../../../src/storage/sql/queries/pauses.ts";
 import type { ClaimedDelivery, DeliveryRecord, EventRecord } from "../../../src/storage/contract/records.ts";
 import type { Answer, Fence, FencedSettlement } from "../../../src/storage/contract/settlement.ts";
 import { targetDigest } from "../../../src/storage/contract/keys.ts";
@@ -13,6 +12,17 @@ import { type Backend, isBackend, type Position } from "../../../src/storage/con
 import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { StorageTargets, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Instant } from "../../../src/util/instant.ts";
+import { fake, fakeQueries } from "../../support/changed_storage.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { waitingQueries } from "../../../src/operations/inspect/waiting_queries.ts";
+import { breakerQueries } from "../../../src/delivery/breaker/queries.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { missedEventQueries } from "../../../src/operations/missed/queries.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
+import { NO_STANDBY } from "../../../src/storage/contract/standby.ts";
+import { settleThenClaim } from "../../../src/storage/sql/storage.ts";
 
 /** How long a due row gives its order key priority over the scan, in microseconds. */
 const RECENTLY_DUE = 10_000_000;
@@ -208,7 +218,7 @@ function claimableInOrder(
   return { heads, next: heads.length === limit ? lastScanned ?? after : scanned[window - 1] ?? null };
 }
 
-function heartbeatsOf(): StorageHeartbeats {
+function heartbeatsOf(): ReturnType<typeof heartbeatQueries> {
   const beats = new Map<string, { report: string; at: number }>();
   return {
     write: (worker, report, _keepMs, now) => Promise.resolve(void beats.set(worker, { report, at: timeOf(now) })),
@@ -268,8 +278,6 @@ function targetsOf(table: Table): StorageTargets {
       const [row] = firstClaimable(table.queue(key), timeOf(at), 1, ({ target }) => target === "");
       return Promise.resolve(row ? BigInt(row.availableAt) : null);
     },
-    count: (key, target, at) =>
-      Promise.resolve(countsOf(table.queue(key).filter((row) => row.target === target), timeOf(at))),
     claim({ worker, receiver: { key, isOrdered }, leaseMs, quotas, window, ignoreBackoff, now: at }) {
       if (ignoreBackoff) unsupported("ignoreBackoff");
       const now = timeOf(at);
@@ -288,7 +296,6 @@ function targetsOf(table: Table): StorageTargets {
         next,
       });
     },
-    prune: () => unsupported("targets.prune"),
   };
 }
 
@@ -327,7 +334,7 @@ function limitsOf(table: Table): StorageLimits {
   };
 }
 
-function pausesOf(): StoragePauses {
+function pausesOf(): ReturnType<typeof pauseQueries> {
   const records = new Map<string, PauseRecord>();
   return {
     read: (at) => Promise.resolve({ records: [...records.values()], nowMs: Math.floor(timeOf(at) / 1000) }),
@@ -374,24 +381,61 @@ export function memoryStorage(): Backend {
   }
 
   const storage: Partial<Backend> = {
-    ...missing("join", "yielding", "retract", "take", "acknowledge", "acknowledgeAll", "settleWithin", "reopen"),
+    ...missing("join", "yielding", "retract", "take", "acknowledge", "acknowledgeAll", "settleWithin"),
     ...missing("findEvents", "wake", "listen", "migrate", "migrationScript", "rolesScript", "close"),
     [isBackend]: true,
     name: "memory",
     address: "memory",
     capabilities: { singleWriter: false, maxConcurrency: Infinity },
     migrations: [],
-    heartbeats: heartbeatsOf(),
     limits: limitsOf(table),
-    pauses: pausesOf(),
     targets: targetsOf(table),
     inbox: {} as Backend["inbox"],
-    operations: {
-      missingPrivileges: none,
-      rememberSuccess: done,
-      rememberSuccesses: done,
-      lastSuccesses: (_, now) => Promise.resolve({ now: now!, successes: [] }),
-    } satisfies Partial<Backend["operations"]> as unknown as Backend["operations"],
+    queries: fakeQueries(
+      fake(heartbeatQueries, heartbeatsOf()),
+      fake(pauseQueries, pausesOf()),
+      fake(successQueries, {
+        rememberSuccess: done,
+        rememberSuccesses: done,
+        lastSuccesses: (_, now) => Promise.resolve({ now: now!, successes: [] }),
+      }),
+      fake(monitorQueries, {
+        health(at) {
+          const rest = { scheduled: 0, lapsed: 0, dead: 0, orphaned: 0, oldestOwedSince: null };
+          const counts = (keys: string[]) => ({
+            ...rest,
+            ...countsOf(keys.flatMap((key) => table.queue(key)), timeOf(at)),
+          });
+          const receivers = table.receiverKeys.map((receiverKey) => ({ receiverKey, ...counts([receiverKey]) }));
+          return Promise.resolve({ ...counts(table.receiverKeys), receivers });
+        },
+        countTarget: (key, target, at) =>
+          Promise.resolve(countsOf(table.queue(key).filter((row) => row.target === target), timeOf(at))),
+        failing: () => Promise.resolve(new Map()),
+        claimed: () => Promise.resolve(new Map()),
+        leased: () => Promise.resolve(new Set()),
+      }),
+      fake(waitingQueries, { predecessor: () => Promise.resolve(null), oldestTask: () => Promise.resolve(null) }),
+      fake(breakerQueries, { newestDue: none, countFailing: zero, newestOutcomes: none }),
+      fake(checkQueries, { tableLocks: none }),
+      fake(missedEventQueries, { coverage: none, find: none }),
+      fake(erasureQueries, { erasedEvents: none }),
+    ),
+    failover: { isReadOnly: () => Promise.resolve(false), onError() {} },
+    standby: {
+      inspect: () => Promise.resolve(NO_STANDBY),
+      isWaiting: () => Promise.resolve(false),
+      wasWaiting: () => false,
+      guard: (_what, write) => write(),
+      confirm: done,
+    },
+    missingPrivileges: none,
+    laggingSequences: none,
+    rowSecurity: none,
+    mayHideEvents: () => Promise.resolve(true),
+    databaseId: () => Promise.resolve(undefined),
+    claimStates: (fences) => Promise.resolve(fences.map(() => ({ kind: "held" }))),
+    handOver: (request) => settleThenClaim(storage as Backend, request),
     pendingMigrations: none,
     announce: () => Promise.resolve([]),
     unlistedReceivers: none,
@@ -501,17 +545,7 @@ export function memoryStorage(): Backend {
       const row = table.get(deliveryId ?? unsupported("findDeliveries without an id"));
       return Promise.resolve(row ? [recordOf(row, timeOf(at))] : []);
     },
-
     // Pausing reads only the receivers' counts.
-    health(at) {
-      const rest = { scheduled: 0, lapsed: 0, dead: 0, orphaned: 0, oldestOwedSince: null };
-      const counts = (keys: string[]) => ({
-        ...rest,
-        ...countsOf(keys.flatMap((key) => table.queue(key)), timeOf(at)),
-      });
-      const receivers = table.receiverKeys.map((receiverKey) => ({ receiverKey, ...counts([receiverKey]) }));
-      return Promise.resolve({ ...counts(table.receiverKeys), receivers });
-    },
   };
   return storage as Backend;
 }

@@ -18,6 +18,7 @@ import {
   type Scenario,
 } from "./scenario.ts";
 import { Process, Simulation, sleep } from "./simulation.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 const RESTART_MS = 100;
 
@@ -115,7 +116,7 @@ export async function run(storage: Backend, scenario: Scenario): Promise<History
   const history = new History(scenario);
   // Eager delivery yields only to relays with a recent heartbeat, and later heartbeats run in real time.
   const report = JSON.stringify({ kind: "relay", receivers: scenario.receivers.map(({ key }) => key) });
-  await storage.heartbeats!.write("previous relay", report, HORIZON_MS, simulation.clock.now());
+  await storage.queries(heartbeatQueries).write("previous relay", report, HORIZON_MS, simulation.clock.now());
   const byName = new Map<string, Delivery>();
   const events = new Map(
     scenario.receivers.map((spec) => [spec, owed.event<Payload>(`${spec.key}.fired`, { key: ({ key }) => key })]),

@@ -6,6 +6,14 @@ import type { Fired, Given } from "../../suite/storage/given.ts";
 import { fireKeys, heads } from "../../suite/storage/ordered_given.ts";
 import { aDelivery, anEvent, dead, orphaned, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { type Contender, type Race, twice } from "./interleave.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { orphanQueries } from "../../../src/delivery/orphan_queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { erasureQueries } from "../../../src/operations/erase/queries.ts";
+import { strandedQueries } from "../../../src/operations/prune/stranded_queries.ts";
 
 /** After every lease and retention of these races. */
 const LATER_MS = 3_600_000;
@@ -24,7 +32,7 @@ const settles = (given: Given, { fence }: ClaimedDelivery): Contender => ({
 });
 
 const cancels = (given: Given, id: string): Contender => ({
-  run: async (by) => (await by.operations.cancel([id], "no", given.now)).length > 0,
+  run: async (by) => (await by.queries(cancellationQueries).cancel([id], "no", given.now)).length > 0,
 });
 
 const acknowledges = ({ fence }: ClaimedDelivery): Contender => ({
@@ -40,25 +48,25 @@ const reopens = (given: Given, event: NewEvent, receiverKey = "stock.reserve"): 
   waits: true,
   async run(by) {
     const deliveries = [aDelivery(event, { receiverKey })];
-    const { reopened, added } = await by.reopen([{ eventId: event.id, deliveries }], given.now);
+    const { reopened, added } = await by.queries(replayQueries).reopen([{ eventId: event.id, deliveries }], given.now);
     return reopened + added > 0;
   },
 });
 
 const requeues = (given: Given, id: string): Contender => ({
   waits: true,
-  run: async (by) => await by.operations.requeue([id], given.now) > 0,
+  run: async (by) => await by.queries(requeueQueries).requeue([id], given.now) > 0,
 });
 
 const reopensOrphan = (given: Given, id: string): Contender => ({
   waits: true,
-  run: async (by) => await backendOf(by).operations.reopenOrphans([id], given.now) > 0,
+  run: async (by) => await backendOf(by).queries(orphanQueries).reopen([id], given.now) > 0,
 });
 
 const prunes = (given: Given): Contender => ({
   async run(by) {
     const request = { rule: "ordinary", retentionMs: 1, maxRows: 10, maxEvents: 10, blockingReceivers: [] } as const;
-    return (await by.operations.prune(request, given.later(LATER_MS))).events > 0;
+    return (await by.queries(pruneQueries).prune(request, given.later(LATER_MS))).events > 0;
   },
 });
 
@@ -151,7 +159,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a retry and an early claim": async (given) => {
     await given.settled(await given.held(), retryIn(60_000));
     const row = await given.row();
-    const retries: Contender = { run: async (by) => await by.operations.retry!([row], given.now) > 0 };
+    const retries: Contender = { run: async (by) => await by.queries(requeueQueries).retry([row], given.now) > 0 };
     const claimsEarly: Contender = {
       run: async (by) => (await given.claim({ by, ignoreBackoff: true }))[0]?.availableAt === row.availableAt,
     };
@@ -164,7 +172,10 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
 
   "two unblockings": async (given) => {
     await deadDelivery(given, { key: "a", orderKey: "a" });
-    return twice({ waits: true, run: async (by) => await by.operations.unblock("stock.reserve", "a", given.now) > 0 });
+    return twice({
+      waits: true,
+      run: async (by) => await by.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now) > 0,
+    });
   },
 
   "a prune and a replay": async (given) => ({
@@ -180,7 +191,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
   "a dismissal and the reopening of an orphan": async (given) => {
     const id = await orphanId(given);
     const dismisses: Contender = {
-      run: async (by) => await backendOf(by).operations.dismiss([id], "removed", given.now) > 0,
+      run: async (by) => await backendOf(by).queries(requeueQueries).dismiss([id], "removed", given.now) > 0,
     };
     return { contenders: [dismisses, reopensOrphan(given, id)] };
   },
@@ -230,7 +241,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
 
   "a claim and an erasure": async (given) => {
     const { id } = await given.fire();
-    const erases: Contender = { run: async (by) => await by.operations.erasure!.eraseEvents([id], given.now) > 0 };
+    const erases: Contender = { run: async (by) => await by.queries(erasureQueries).eraseEvents([id], given.now) > 0 };
     return { contenders: [claims(given), erases] };
   },
 
@@ -238,7 +249,7 @@ export const deliveryRaces: Readonly<Record<string, Race>> = {
     await fireKeys(given, "a");
     await given.database.query(`delete from ${given.database.table("events")}`);
     const cancelsStranded: Contender = {
-      run: async (by) => (await by.operations.erasure!.cancelStranded(null, given.now)).deliveries > 0,
+      run: async (by) => (await by.queries(strandedQueries).cancel(null, given.now)).deliveries > 0,
     };
     return { contenders: [claims(given), cancelsStranded] };
   },

@@ -4,6 +4,7 @@ import type { InboxSettlement, KeptMessage } from "../../../src/storage/contract
 import type { Fence } from "../../../src/storage/contract/settlement.ts";
 import type { Given } from "../../suite/storage/given.ts";
 import { type Contender, type Race, twice } from "./interleave.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const MESSAGE: KeptMessage = {
   consumer: "billing",
@@ -40,7 +41,7 @@ async function reconciliation(given: Given, settlement: InboxSettlement): Return
   const fence = await claimed(given, true);
   const reconciles: Contender = {
     waits: true,
-    run: async ({ inbox }) => await inbox.reconcile([fence.id], given.later(LAPSED_MS)) > 0,
+    run: async (storage) => await storage.queries(messageQueries).reconcile([fence.id], given.later(LAPSED_MS)) > 0,
   };
   return { contenders: [reconciles, settles(given, fence, settlement)] };
 }
@@ -99,10 +100,10 @@ export const messageRaces: Readonly<Record<string, Race>> = {
       { attempts: 1, maxAttempts: 5, reason: "permanent", error: "" },
       given.now,
     );
-    const ids = (await given.storage.inbox.dead({ limit: 1 })).map(({ id }) => id);
+    const ids = (await given.storage.queries(messageQueries).dead({ limit: 1 })).map(({ id }) => id);
     const calls = (method: "replay" | "discard"): Contender => ({
       waits: true,
-      run: async ({ inbox }) => await inbox[method](ids, given.now) > 0,
+      run: async (storage) => await storage.queries(messageQueries)[method](ids, given.now) > 0,
     });
     return { contenders: [calls("replay"), calls("discard")] };
   },

@@ -1,8 +1,10 @@
 /** Calls that compete for a limit, a pause, a heartbeat or an announcement. */
 import assert from "node:assert/strict";
-import type { PauseRecord } from "../../../src/storage/contract/pauses.ts";
+import { pauseQueries, type PauseRecord } from "../../../src/storage/sql/queries/pauses.ts";
 import type { Given } from "../../suite/storage/given.ts";
 import { type Contender, type Contest, type Race, twice } from "./interleave.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 const LIMIT = { receiverKey: "mail", holders: [], starts: [] };
 const PAUSE: PauseRecord = {
@@ -24,12 +26,15 @@ const writesLimit = (version: number): Contender => ({ run: (by) => by.limits!.c
 
 const writesPause = (version: number): Contender => ({
   waits: true,
-  run: (by) => by.pauses!.compareAndSet({ ...PAUSE, version, untilMs: null }),
+  run: (by) => by.queries(pauseQueries).compareAndSet({ ...PAUSE, version, untilMs: null }),
 });
 
 /** A record that is written meanwhile survives the prune. */
 function besidePrune(given: Given, table: string, writes: Contender): Contest {
-  const prunes: Contender = { waits: table === "pauses", run: async (by) => await by.targets!.prune(given.now) > 0 };
+  const prunes: Contender = {
+    waits: table === "pauses",
+    run: async (by) => await by.queries(pruneQueries).pruneTargets(given.now) > 0,
+  };
   return {
     contenders: [writes, prunes],
     check: async ([isWritten]) => assert.equal(await given.count(table), Number(isWritten)),
@@ -61,14 +66,14 @@ export const recordRaces: Readonly<Record<string, Race>> = {
   },
 
   "a write and a prune of a target's pause": async (given) => {
-    await given.storage.pauses!.compareAndSet(PAUSE);
+    await given.storage.queries(pauseQueries).compareAndSet(PAUSE);
     return besidePrune(given, "pauses", writesPause(1));
   },
 
   "an expired worker's heartbeat and another's": async (given) => {
-    await given.storage.heartbeats!.write("a", "{}", 1_000, given.now);
+    await given.storage.queries(heartbeatQueries).write("a", "{}", 1_000, given.now);
     const beats = (worker: string): Contender => ({
-      run: (by) => by.heartbeats!.write(worker, "{}", 1_000, given.later(YEAR_MS)).then(() => true),
+      run: (by) => by.queries(heartbeatQueries).write(worker, "{}", 1_000, given.later(YEAR_MS)).then(() => true),
     });
     return {
       contenders: [beats("a"), beats("b")],

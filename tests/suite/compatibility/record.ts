@@ -37,6 +37,8 @@ import * as app from "./app.ts";
 import { execute, openStorage } from "./databases.ts";
 import { recordingUrl, releases } from "./releases.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { applicationQueries } from "../../../src/storage/sql/queries/applications.ts";
 
 /** The lease of the delivery that holds up an erasure. */
 const RUNNING_LEASE_MS = 3_000;
@@ -127,7 +129,12 @@ async function populate(storage: Backend): Promise<void> {
   // The relay's heartbeat is dated in the future, so that it stays live. The consumer's is lost.
   for (const { worker, report } of heartbeats) {
     const seenAt = JSON.parse(report).kind === "relay" ? app.SCHEDULED_FOR : new Date(Date.now() - 60_000);
-    await storage.heartbeats!.write(worker, report, 100 * 365 * 86_400_000, instantOf(seenAt, "the time"));
+    await storage.queries(heartbeatQueries).write(
+      worker,
+      report,
+      100 * 365 * 86_400_000,
+      instantOf(seenAt, "the time"),
+    );
   }
 }
 
@@ -157,10 +164,10 @@ async function populateLedger(storage: Backend): Promise<void> {
   assert.deepEqual(await deliverPending(ledger, { workerId: "old-relay" }), { dead: 2 });
   const [first] = await storage.findDeliveries({ receiverKey: "controlled.book" });
   assert.deepEqual(await dismissDeliveries(ledger, { deliveryIds: [first!.id], reason: app.NOTE }), { dismissed: 1 });
-  const { applications } = coreOf(ledger, "read the declarations").storage;
   await waitFor(
     async () => {
-      const kinds = (await applications.declarations()).filter(({ app }) => app === "ledger").map(({ kind }) => kind);
+      const kinds = (await coreOf(ledger, "read the declarations").storage.queries(applicationQueries).declarations())
+        .filter(({ app }) => app === "ledger").map(({ kind }) => kind);
       return ["fires", "delivers", "ordered"].every((kind) => kinds.includes(kind));
     },
     { what: "the declarations of two roles and an ordered receiver" },
@@ -272,7 +279,7 @@ async function captureHeartbeats(): Promise<{ worker: string; report: string }[]
     runRelay(outbox, { signal: stop.signal, workerId: "old-relay" }),
     runConsumer(app.billing(outbox), inProcessBroker(), { signal: stop.signal, workerId: "old-consumer" }),
   ]);
-  const read = async () => (await backendOf(outbox.storage).heartbeats!.read())!;
+  const read = async () => (await backendOf(outbox.storage).queries(heartbeatQueries).read())!;
   await waitFor(async () => (await read()).length === 2, { what: "two heartbeats" });
   const records = await read();
   stop.abort();

@@ -35,6 +35,7 @@ import { message, OrderPlaced, raw } from "./samples.ts";
 import { staleStatement } from "../../support/database_errors.ts";
 import { ManualTimeout } from "../../support/manual_time.ts";
 import { HANG_LIMIT_MS, turn } from "../../support/wait_for.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const failing = (error: unknown) => () => {
   throw error;
@@ -157,7 +158,7 @@ export const failureCases: Cases = {
     for (const _ of upTo(19)) outcomes.push(...await again(given, consumer));
     assert.deepEqual(outcomes, [...Array(19).fill("parked"), "dead"]);
     assert.deepEqual(await again(given, consumer), []);
-    const [one, ...more] = await given.storage.inbox.dead({ limit: 10 });
+    const [one, ...more] = await given.storage.queries(messageQueries).dead({ limit: 10 });
     assert.deepEqual(more, []);
     const { messageId, topic, version, key, reason, error, attempts } = one!;
     assert.deepEqual({ topic, version, key, reason, error, attempts }, {
@@ -193,7 +194,7 @@ export const failureCases: Cases = {
     assert.equal(await receiveMessage(consumer, message({ payload: { order_id: "4111-secret" } })), "parked");
     await untilDead(given, consumer);
     assert.deepEqual(await dead(given), ["mismatched 1"]);
-    const [{ error } = { error: "" }] = await given.storage.inbox.dead({ limit: 1 });
+    const [{ error } = { error: "" }] = await given.storage.queries(messageQueries).dead({ limit: 1 });
     assert.match(error!, /order_id/);
     assert.doesNotMatch(error! + given.logs.everything, /secret/);
   },

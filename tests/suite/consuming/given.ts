@@ -8,11 +8,12 @@ import {
   retryParked,
   type Storage,
 } from "../../../mod.ts";
-import { WAITS_FOR_KEY } from "../../../src/storage/contract/message_order.ts";
+import { WAITS_FOR_KEY } from "../../../src/storage/sql/queries/message_order.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import type { Given } from "../outbox/given.ts";
 import { OrderPlaced } from "./samples.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 export { type Cases, type Given, rejection, upTo } from "../outbox/given.ts";
 
@@ -76,7 +77,9 @@ export async function states(given: Given): Promise<string[]> {
 
 /** `reason attempts` of every dead message. */
 export async function dead(given: Given): Promise<string[]> {
-  return (await given.storage.inbox.dead({ limit: 100 })).map(({ reason, attempts }) => `${reason} ${attempts}`);
+  return (await given.storage.queries(messageQueries).dead({ limit: 100 })).map(({ reason, attempts }) =>
+    `${reason} ${attempts}`
+  );
 }
 
 /** Makes everything that is parked due, except the messages that wait for their key. */
@@ -119,7 +122,7 @@ export async function untilDead(given: Given, consumer: Consumer): Promise<void>
 
 /** The ids of dead messages. */
 export async function deadIds(given: Given): Promise<string[]> {
-  const rows = await given.storage.inbox.dead({ limit: 100 });
+  const rows = await given.storage.queries(messageQueries).dead({ limit: 100 });
   assert.ok(rows.length > 0, "Expected a dead message");
   return rows.map(({ id }) => id);
 }

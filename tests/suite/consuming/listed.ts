@@ -35,6 +35,7 @@ import {
 import { message, OrderPlaced } from "./samples.ts";
 import { Source } from "./source.ts";
 import { quick, start } from "./worker.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Invoiced = event<null>("invoices.raised");
 
@@ -72,7 +73,9 @@ export const listedCases: Cases = {
     await comeDue(given);
     await mailed.promise;
     assert.deepEqual(await states(given), ["processed 2"]);
-    await waitFor(async () => (await given.storage.inbox.seen()).length === 1, { what: "the announcement" });
+    await waitFor(async () => (await given.storage.queries(monitorQueries).seenConsumers()).length === 1, {
+      what: "the announcement",
+    });
   },
 
   "a relay retries those of a consumer that is made with its outbox while it runs": async (given) => {

@@ -23,6 +23,7 @@ import {
 } from "./given.ts";
 import { message, raw } from "./samples.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 /** Creates dead messages: three permanent failures, one malformed and one that fails its schema. */
 async function withDead(given: Given): Promise<Consumer> {
@@ -108,7 +109,7 @@ export const operationsCases: Cases = {
       await inbox.deadLetter(row, { attempts: 1, maxAttempts: 5, reason: "permanent", error: "gone" });
     }
     let looks = 0;
-    const dead: typeof inbox.dead = async (filter) => {
+    const dead: ReturnType<typeof messageQueries>["dead"] = async (filter) => {
       // The whole previous page dies again.
       if (looks++ > 0) {
         const claim = { consumer: "billing", worker: "w", limit: 501, leaseMs: 60_000, outside: false };
@@ -116,10 +117,9 @@ export const operationsCases: Cases = {
           await inbox.settle(fence, { kind: "dead", counted: true, reason: "permanent", error: "gone" });
         }
       }
-      return await inbox.dead(filter);
+      return await given.storage.queries(messageQueries).dead(filter);
     };
-    const replay: typeof inbox.replay = (ids, now) => inbox.replay(ids, now);
-    const storage = given.changed({ inbox: { dead, replay } as typeof inbox });
+    const storage = given.changedQueries(messageQueries, { dead });
     const outbox = given.outbox([], { storage });
     assert.equal(await replayMessages(outbox), 501);
     assert.equal(looks, 3);
@@ -129,7 +129,9 @@ export const operationsCases: Cases = {
     const { second = given.storage } = given.database;
     await withDead(given);
     const ids = await deadIds(given);
-    const counts = await Promise.all([given.storage, second].map((storage) => storage.inbox.replay(ids)));
+    const counts = await Promise.all(
+      [given.storage, second].map((storage) => storage.queries(messageQueries).replay(ids)),
+    );
     assert.equal(counts[0]! + counts[1]!, 5);
     assert.deepEqual(await states(given), upTo(5).map(() => "parked 0"));
   },
@@ -138,7 +140,10 @@ export const operationsCases: Cases = {
     const { second = given.storage } = given.database;
     await withDead(given);
     const ids = await deadIds(given);
-    const [replayed, discarded] = await Promise.all([given.storage.inbox.replay(ids), second.inbox.discard(ids)]);
+    const [replayed, discarded] = await Promise.all([
+      given.storage.queries(messageQueries).replay(ids),
+      second.queries(messageQueries).discard(ids),
+    ]);
     assert.equal(replayed + discarded, 5);
     const all = await states(given);
     assert.equal(all.filter((state) => state.startsWith("parked")).length, replayed);
@@ -185,7 +190,7 @@ export const operationsCases: Cases = {
       "processed",
       "What was forgotten is had again: that is the window",
     );
-    await given.storage.inbox.discard(await deadIds(given));
+    await given.storage.queries(messageQueries).discard(await deadIds(given));
     assert.equal(await inbox.prune("billing", 60_000, 100, later), 2);
   },
 

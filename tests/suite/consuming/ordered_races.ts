@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { PermanentFailure, receiveMessage, type Storage } from "../../../mod.ts";
-import { advanceKey } from "../../../src/operations/recover/advance_key.ts";
+import { advanceKey } from "../../../src/operations/messages/advance_key.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
-import { WAITS_FOR_KEY } from "../../../src/storage/contract/message_order.ts";
+import { messageOrderQueries, WAITS_FOR_KEY } from "../../../src/storage/sql/queries/message_order.ts";
 import { systemClock } from "../../../src/util/clock.ts";
 import { billing, type Cases, comeDue, deadIds, type Given, inbox } from "./given.ts";
 import { message } from "./samples.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const KEY = { consumer: "billing", key: "order-88" };
 const CLAIM = { consumer: "billing", worker: "other", leaseMs: 600_000, limit: 9, outside: false };
@@ -20,9 +21,8 @@ function watchingLocks(given: Given, onLock: () => void): Storage {
 async function queueOfTwo(given: Given) {
   const failing = billing(given, () => assert.fail("no luck"), { ordered: true });
   for (const sent of [message(), message()]) await receiveMessage(failing, sent);
-  const { messageOrder } = backendOf(given.storage);
-  const [first, second] = await messageOrder.first(KEY);
-  return { messageOrder, first: first!, second: second! };
+  const [first, second] = await backendOf(given.storage).queries(messageOrderQueries).first(KEY);
+  return { first: first!, second: second! };
 }
 
 export const orderedRaceCases: Cases = {
@@ -47,7 +47,6 @@ export const orderedRaceCases: Cases = {
 
   "a replay gives no second message the turn while it is being passed": async (given) => {
     await receiveMessage(billing(given, () => Promise.reject(new PermanentFailure("a bug")), ordered), message());
-    const { messageOrder } = await queueOfTwo(given);
     await comeDue(given);
     await given.storage.inbox.settle((await given.storage.inbox.claim(CLAIM))[0]!.fence, { kind: "processed" });
 
@@ -55,13 +54,15 @@ export const orderedRaceCases: Cases = {
     const rival = { storage: backendOf(watchingLocks(given, () => waits.resolve(null))), clock: systemClock };
     const passing = Promise.withResolvers<void>();
     const dead = await deadIds(given);
-    const replayed = passing.promise.then(() => given.storage.inbox.replay(dead)).then(() => advanceKey(rival, KEY));
-    const reschedule: typeof messageOrder.reschedule = async (...args) => {
+    const replayed = passing.promise.then(() => given.storage.queries(messageQueries).replay(dead)).then(() =>
+      advanceKey(rival, KEY)
+    );
+    const reschedule: ReturnType<typeof messageOrderQueries>["reschedule"] = async (...args) => {
       passing.resolve();
       if (!given.oneWriter) await Promise.race([waits.promise, replayed]);
-      return await messageOrder.reschedule(...args);
+      return await given.storage.queries(messageOrderQueries).reschedule(...args);
     };
-    const storage = backendOf(given.changed({ messageOrder: { reschedule } }));
+    const storage = given.changedQueries(messageOrderQueries, { reschedule });
     await advanceKey({ storage, clock: systemClock }, KEY);
     await replayed;
     const claimed = await given.storage.inbox.claim(CLAIM);
@@ -69,19 +70,25 @@ export const orderedRaceCases: Cases = {
   },
 
   "a message is not rescheduled once its due time has changed, or while it is claimed": async (given) => {
-    const { messageOrder, first, second } = await queueOfTwo(given);
-    assert.equal(await messageOrder.reschedule({ ...second, availableAt: first.availableAt }, null), false);
+    const { first, second } = await queueOfTwo(given);
+    assert.equal(
+      await given.storage.queries(messageOrderQueries).reschedule({
+        ...second,
+        availableAt: first.availableAt,
+      }, null),
+      false,
+    );
     await comeDue(given);
     await given.storage.inbox.claim(CLAIM);
-    const [claimed] = await messageOrder.first(KEY);
-    assert.equal(await messageOrder.reschedule(claimed!, WAITS_FOR_KEY), false);
+    const [claimed] = await given.storage.queries(messageOrderQueries).first(KEY);
+    assert.equal(await given.storage.queries(messageOrderQueries).reschedule(claimed!, WAITS_FOR_KEY), false);
   },
 
   "a message is not unblocked while it waits or is claimed": async (given) => {
-    const { messageOrder, first, second } = await queueOfTwo(given);
-    assert.equal(await messageOrder.unblock([second.id]), 0);
+    const { first, second } = await queueOfTwo(given);
+    assert.equal(await given.storage.queries(messageQueries).unblock([second.id]), 0);
     await comeDue(given);
     await given.storage.inbox.claim(CLAIM);
-    assert.equal(await messageOrder.unblock([first.id]), 0);
+    assert.equal(await given.storage.queries(messageQueries).unblock([first.id]), 0);
   },
 };

@@ -4,6 +4,8 @@ import { waitFor } from "../../support/wait_for.ts";
 import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, rejection, states } from "./given.ts";
 import { message } from "./samples.ts";
 import { Preview } from "../../../src/operations/shared/preview.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const outside = { site: "outside" } as const;
 
@@ -50,7 +52,11 @@ export const outsideCases: Cases = {
     }, outside);
     const sent = message();
     assert.equal(await receiveMessage(mailing, sent), "duplicate");
-    assert.deepEqual(await given.storage.inbox.gaps({ limit: 10 }), [], "Not before its claim has lapsed");
+    assert.deepEqual(
+      await given.storage.queries(messageQueries).gaps({ limit: 10 }),
+      [],
+      "Not before its claim has lapsed",
+    );
     await lapse(given);
     assert.equal(await receiveMessage(mailing, sent), "duplicate", "The broker's copy does not try it again");
     assert.deepEqual(await retryParked(mailing), [], "Nor does the consumer, unasked");
@@ -63,7 +69,10 @@ export const outsideCases: Cases = {
       "order.placed",
       "order-88",
     ]]);
-    assert.deepEqual((await given.storage.inbox.health()).map(({ gaps, parked }) => [gaps, parked]), [[1, 0]]);
+    assert.deepEqual(
+      (await given.storage.queries(monitorQueries).inboxHealth()).map(({ gaps, parked }) => [gaps, parked]),
+      [[1, 0]],
+    );
     assert.equal((await reconcileMessages(outbox, { consumers: ["search"] })).reconciled, 0);
     dies = false;
     assert.equal((await reconcileMessages(outbox, { consumers: ["billing"] })).reconciled, 1);
@@ -83,7 +92,10 @@ export const outsideCases: Cases = {
     await receiveMessage(mailing, message());
     await lapse(given);
     assert.deepEqual(await reconcileMessages(outbox, preview.options), result);
-    assert.deepEqual((await given.storage.inbox.health()).map(({ gaps, parked }) => [gaps, parked]), [[1, 1]]);
+    assert.deepEqual(
+      (await given.storage.queries(monitorQueries).inboxHealth()).map(({ gaps, parked }) => [gaps, parked]),
+      [[1, 1]],
+    );
   },
 
   "a crash during a retry also leaves a gap": async (given) => {
@@ -95,7 +107,7 @@ export const outsideCases: Cases = {
     const claim = { consumer: "billing", worker: "victim", leaseMs: 60_000, limit: 1, outside: true };
     assert.equal((await given.storage.inbox.claim(claim)).length, 1);
     await lapse(given);
-    assert.equal((await given.storage.inbox.gaps({ limit: 10 })).length, 1);
+    assert.equal((await given.storage.queries(messageQueries).gaps({ limit: 10 })).length, 1);
     assert.deepEqual(await retryParked(mailing), []);
   },
 
@@ -165,8 +177,8 @@ export const outsideCases: Cases = {
       // A renewal can restore the lease between these steps.
       await waitFor(async () => {
         await lapse(given);
-        const [gap] = await given.storage.inbox.gaps({ limit: 1 });
-        if (gap) await given.storage.inbox.reconcile([gap.id]);
+        const [gap] = await given.storage.queries(messageQueries).gaps({ limit: 1 });
+        if (gap) await given.storage.queries(messageQueries).reconcile([gap.id]);
         return (await states(given))[0] === "parked 0";
       }, { what: "the claim to be taken" });
       await waitFor(() => ctx.signal.aborted, { what: "the signal" });
@@ -180,6 +192,6 @@ export const outsideCases: Cases = {
 
   "transactional work never leaves a gap": async (given) => {
     await receiveMessage(billing(given, noting(given)), message());
-    assert.deepEqual(await given.storage.inbox.gaps({ limit: 10 }), []);
+    assert.deepEqual(await given.storage.queries(messageQueries).gaps({ limit: 10 }), []);
   },
 };

@@ -16,6 +16,8 @@ import { outboxStatus } from "../../../src/operations/monitor/status.ts";
 import { privateEventsIn } from "../../../src/announcing/declarations.ts";
 import { billing, type Cases, type Given, states } from "./given.ts";
 import { message } from "./samples.ts";
+import { applicationQueries } from "../../../src/storage/sql/queries/applications.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const EMAIL = "ada@example.com";
 const SignedUp = event("user.signed_up", {
@@ -55,21 +57,23 @@ export const privateKeyCases: Cases = {
   },
 
   "a consumer records its private fields before it stores its first message": async (given) => {
-    const { applications } = coreOf(given.outbox([]), "test").storage;
     let recorded: unknown;
     const users = handle(SignedUp, async () => {
-      recorded = privateEventsIn(await applications.declarations());
+      recorded = privateEventsIn(
+        await given.storage.queries(applicationQueries).declarations(),
+      );
     });
     await receiveMessage(billing(given, () => {}, { site: "outside", handlers: { users } }), signUp(1));
     assert.deepEqual(recorded, [{ name: "user.signed_up", topics: ["users"] }]);
   },
 
   "a message is not stored while its consumer cannot record its private fields": async (given) => {
-    const { applications } = coreOf(given.outbox([]), "test").storage;
     let isDown = true;
-    const declare: typeof applications.declare = (...args) =>
-      isDown ? Promise.reject(new Error("connection lost")) : applications.declare(...args);
-    const storage = given.changed({ applications: { ...applications, declare } });
+    const declare: ReturnType<typeof applicationQueries>["declare"] = (...args) =>
+      isDown
+        ? Promise.reject(new Error("connection lost"))
+        : given.storage.queries(applicationQueries).declare(...args);
+    const storage = given.changedQueries(applicationQueries, { declare });
     const users = handle(SignedUp, () => Promise.reject(new PermanentFailure("a bug")));
     const one = billing(given, () => {}, { storage, handlers: { users } });
     await assert.rejects(receiveMessage(one, signUp(1)), /connection lost/);
@@ -85,8 +89,8 @@ export const privateKeyCases: Cases = {
     const crm = consumer("crm", { handlers: { users } });
     const outbox = given.outbox([], { consumers: [crm] });
     await receiveMessage(crm, signUp(1), { outbox });
-    const [dead] = await given.storage.inbox.dead({ limit: 1 });
-    const content = await given.storage.inbox.deadContent!(dead!.id);
+    const [dead] = await given.storage.queries(messageQueries).dead({ limit: 1 });
+    const content = await given.storage.queries(messageQueries).deadContent(dead!.id);
     const shown = messagePayload(coreOf(outbox, "test"), { ...dead!, ...content! });
     assert.deepEqual(shown, { value: { email: "[private]", step: 1 } });
   },

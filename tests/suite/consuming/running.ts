@@ -18,6 +18,7 @@ import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
 import { done, quick, type Running, start } from "./worker.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** Parks messages as due, in this order. */
 async function park({ inbox }: Backend, messages: readonly IncomingMessage[]): Promise<void> {
@@ -188,7 +189,7 @@ export const runningCases: Cases = {
     });
     await using _ = await start(two, source);
     assert.deepEqual([...source.queues.keys()], ["search.order.placed", "search.order.shipped"]);
-    const seen = await given.storage.inbox.seen();
+    const seen = await given.storage.queries(monitorQueries).seenConsumers();
     assert.deepEqual(seen.map(({ consumer, topic, version }) => [consumer, topic, version]), [
       ["search", "order.placed", 1],
       ["search", "order.shipped", 1],

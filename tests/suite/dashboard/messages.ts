@@ -23,6 +23,7 @@ import { inProcessBroker } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { openForm, openShop, Placed } from "./fixture.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
 
 const Noted = event<string>("order.noted");
 const Paid = event<{ card: string }>("order.paid", {
@@ -73,7 +74,7 @@ export function messagePageTests(backend: Backend): void {
       await using shop = await openShop(backend, [receiver(Noted, "notes", () => {}), receiver(Paid, "pay", () => {})]);
       const payloadOf = async (handled: AnyEventDefinition, topic: string, content: object | string) => {
         await receive(shop.outbox, handled, topic, crypto.randomUUID(), content);
-        const [row] = (await backendOf(shop.outbox.storage).inbox.dead({ limit: 100 })).slice(-1);
+        const [row] = (await backendOf(shop.outbox.storage).queries(messageQueries).dead({ limit: 100 })).slice(-1);
         return JSON.stringify((await showMessage(shop.outbox, row!.messageId, { payload: true }))[0]!.payload);
       };
       const payload = { card: "secret" };

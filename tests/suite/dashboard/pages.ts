@@ -20,11 +20,13 @@ import {
 import { coreOf } from "../../../src/core.ts";
 import { fingerprintOf } from "../../../src/operations/shared/fingerprint.ts";
 import { messageErrors } from "../../../src/operations/summaries/errors.ts";
-import type { ErrorCounts } from "../../../src/storage/contract/samples.ts";
+import { type ErrorCounts, summaryQueries } from "../../../src/operations/summaries/queries.ts";
 import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { clientOf, DISTANT_BACKOFF, openForm, openShop, Placed } from "./fixture.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 const mail = receiver(Placed, "mail", () => {});
 const orders = (...ids: string[]) => ids.map((id) => Placed({ id }));
@@ -110,7 +112,10 @@ export function pageTests(backend: Backend): void {
       clock.advance({ hours: 2 });
       assert.match(await shop.read("receiver&key=mail"), /last success 2h ago .* No stored successes in the last hour/);
       assert.match(await shop.read("receiver&key=mail&period=day"), /2 succeeded .* 1 day ago 2 deliveries/);
-      await backendOf(shop.outbox.storage).operations.rememberSuccess("mail", BigInt(+clock.date - 5000) * 1000n);
+      await backendOf(shop.outbox.storage).queries(successQueries).rememberSuccess(
+        "mail",
+        BigInt(+clock.date - 5000) * 1000n,
+      );
       assert.match(await shop.read("receiver&key=mail&period=day"), /last success 5s ago .* 2 succeeded /);
     });
 
@@ -167,7 +172,12 @@ export function pageTests(backend: Backend): void {
       const clock = new ManualClock();
       await using shop = await openShop(backend, [mail], clock);
       const report = JSON.stringify({ kind: "consumer" });
-      await backendOf(shop.outbox.storage).heartbeats!.write("worker", report, 3_600_000, BigInt(+clock.date) * 1000n);
+      await backendOf(shop.outbox.storage).queries(heartbeatQueries).write(
+        "worker",
+        report,
+        3_600_000,
+        BigInt(+clock.date) * 1000n,
+      );
       assert.doesNotMatch(await shop.read(""), /lost/);
       clock.advance({ seconds: 30 });
       assert.match(await shop.read(""), /1 worker is lost/);
@@ -302,10 +312,12 @@ export function pageTests(backend: Backend): void {
       }
       {
         // The overview counts the messages without reading their errors.
-        const samples = backendOf(shop.outbox.storage).samples!;
         using restore = new DisposableStack();
-        restore.adopt(samples.messageErrors!, (original) => samples.messageErrors = original);
-        samples.messageErrors = () => assert.fail("read the errors");
+        restore.adopt(
+          backendOf(shop.outbox.storage).queries(summaryQueries).messageErrors,
+          (original) => backendOf(shop.outbox.storage).queries(summaryQueries).messageErrors = original,
+        );
+        backendOf(shop.outbox.storage).queries(summaryQueries).messageErrors = () => assert.fail("read the errors");
         assert.match(await shop.read(""), /4 parked or dead messages/);
       }
       assert.match(await shop.read("failures"), /Dead billing 2 messages .* Parked billing 1 message/);
@@ -328,22 +340,21 @@ export function pageTests(backend: Backend): void {
 
     it("say when a list of failures is partial", async () => {
       await using shop = await openShop(backend, [mail]);
-      const samples = backendOf(shop.outbox.storage).samples!;
       const dead = (owner: string, count: number): Promise<ErrorCounts[]> =>
         Promise.resolve([{
           owner,
           status: "dead",
           errors: [{ error: "Error: refused", target: "", count, firstMs: 0, lastMs: 0, exampleId: "1" }],
         }]);
-      samples.deliveryErrors = (_, size) => dead("mail", size!);
-      samples.messageErrors = (size) => dead("billing", size! - 1);
+      backendOf(shop.outbox.storage).queries(summaryQueries).deliveryErrors = (_, size) => dead("mail", size!);
+      backendOf(shop.outbox.storage).queries(summaryQueries).messageErrors = (size) => dead("billing", size! - 1);
       const partial = /This list is partial: .* run owed failed .*owed dead.* Dead mail at least 50,000 deliveries/;
       assert.match(await shop.read("receiver&key=mail"), partial);
       const page = await shop.read("failures");
       assert.match(page, partial);
       assert.match(page, /Consumers Dead billing 49,999 messages/);
 
-      samples.messageErrors = (size) => dead("billing", size!);
+      backendOf(shop.outbox.storage).queries(summaryQueries).messageErrors = (size) => dead("billing", size!);
       assert.match(await shop.read("failures"), /Consumers This list is partial: .* billing at least 50,000 messages/);
     });
 

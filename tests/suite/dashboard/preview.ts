@@ -16,6 +16,7 @@ import { ManualClock } from "../../../src/testing/mod.ts";
 import type { Backend } from "./backends.ts";
 import { openShop, Placed } from "./fixture.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { lookupQueries } from "../../../src/operations/inspect/lookup_queries.ts";
 
 const olderThan = { days: 1 };
 
@@ -35,7 +36,9 @@ export function previewTests(backend: Backend): void {
       assert.deepEqual(result, { events: 502, deliveries: 1 });
       clock.advance({ days: 2 });
       assert.deepEqual(await pruneEvents(outbox, { olderThan, ...preview.options }), result);
-      assert.deepEqual((await backendOf(outbox.storage).operations.latestEvents(9)).map(({ id }) => id), [recent]);
+      assert.deepEqual((await backendOf(outbox.storage).queries(lookupQueries).latestEvents(9)).map(({ id }) => id), [
+        recent,
+      ]);
     });
 
     it("keeps a limited prune to the same large event", async () => {
@@ -55,7 +58,7 @@ export function previewTests(backend: Backend): void {
       assert.deepEqual(result, { events: 1, deliveries: 5 });
       await deliverPending(outbox);
       assert.deepEqual(await pruneEvents(outbox, { ...options, ...preview.options }), result);
-      assert.deepEqual(await backendOf(outbox.storage).operations.unknownEvents(ids), [ids[1]]);
+      assert.deepEqual(await backendOf(outbox.storage).queries(lookupQueries).unknownEvents(ids), [ids[1]]);
     });
 
     it("keeps a backfill from new targets, and from deliveries that were still owed", async () => {

@@ -15,7 +15,7 @@ import {
 } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { coreOf } from "../../../src/core.ts";
-import { ineligibleDeliveries } from "../../../src/operations/recover/skipped.ts";
+import { ineligibleDeliveries } from "../../../src/operations/shared/skipped.ts";
 import { summarizeReceivers } from "../../../src/operations/summaries/receivers.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
 import { relay } from "../../support/cli/command.ts";
@@ -26,6 +26,8 @@ import type { Backend } from "./backends.ts";
 import { clientOf, Placed } from "./fixture.ts";
 import { patientHealthApp } from "../../support/health_app.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
 
 /** A migrated database, and the URL of a role that may only read it. SQLite has no roles. */
 async function openDatabase(backend: Backend, cleanup: AsyncDisposableStack): Promise<[url: string, reader: string]> {
@@ -73,7 +75,7 @@ async function views(outbox: Outbox, eventId: string): Promise<Record<string, un
     show: split((await showEvent(outbox, eventId))!.deliveries),
     list: split((await listDeliveries(outbox)).deliveries),
     filters: [await listed("claimed"), await listed("pending")],
-    backlog: withRest((await storage.backlog!.claimed(["report"], clock.now())).get("report")),
+    backlog: withRest((await storage.queries(monitorQueries).claimed(["report"], clock.now())).get("report")),
     skipped: withRest((await ineligibleDeliveries(outbox, "retry", { eventIds: [eventId] })).running),
     target: withRest((await pause(outbox, { receiver: "report", target: "a" }, { dryRun: true })).claimed),
     summary: withRest((await summarizeReceivers(coreOf(outbox, "observe"), Number(clock.now()! / 1000n)))[0]!.running),
@@ -137,8 +139,8 @@ export function runningDeliveryTests(backend: Backend): void {
         worker.transaction(async (tx) => {
           await tx.savepoint((inner) => ctx.acknowledge(inner));
           // Postgres's snapshot lists no savepoint that is older than the last commit.
-          await backendOf(reader.storage).heartbeats!.write("other", "{}", 60_000, undefined);
-          const { claimed, lapsed } = await backendOf(reader.storage).health(clock.now());
+          await backendOf(reader.storage).queries(heartbeatQueries).write("other", "{}", 60_000, undefined);
+          const { claimed, lapsed } = await backendOf(reader.storage).queries(monitorQueries).health(clock.now());
           seen.push(claimed, lapsed);
         }));
       const { storage } = await openStorage(url);

@@ -17,6 +17,7 @@ import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** Outlasts a lease. */
 const LOCK_MS = 85_000;
@@ -78,11 +79,14 @@ export async function surviveLock(
       ...[first, consuming].map((outbox) => readiness(outbox, /waiting for the database.*locked/)),
     ]);
   });
-  await waitFor(async () => source.left + (await backendOf(first.storage).health()).owed === 0, {
-    what: name,
-    everyMs: 500,
-    extraMs: LOCK_MS,
-  });
+  await waitFor(
+    async () => source.left + (await backendOf(first.storage).queries(monitorQueries).health()).owed === 0,
+    {
+      what: name,
+      everyMs: 500,
+      extraMs: LOCK_MS,
+    },
+  );
   for (const outbox of [first, second, consuming]) await readiness(outbox, /"ready"/);
   assert.deepEqual(calls.toSorted(), ["billing", ...receivers.map(({ key }) => key)].toSorted(), name);
   assert.deepEqual(

@@ -23,6 +23,7 @@ import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
 import { recordLogs } from "../outbox/logs.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** A migrated database of one test's own, with the table `effects (name)`. */
 export interface FailoverSite {
@@ -98,7 +99,10 @@ export function silentFailoverSuite(setups: Setups): void {
         .transaction((tx) => fireAll(tx, [Changed({ step: 1 }), Changed({ step: 2 })]));
       stack.use(await startRelay(createOutbox({ storage: site.storage, ...options }), { grace: { seconds: 1 } }));
 
-      await until("the deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
+      await until(
+        "the deliveries",
+        async () => (await backendOf(site.direct).queries(monitorQueries).health()).owed === 0,
+      );
       assert.deepEqual(steps, [1, 1, 2]);
       assert.deepEqual(await effectsOf(site), ["ordered 1", "ordered 2", "plain 1"]);
       const deliveries = await backendOf(site.direct).findDeliveries({});
@@ -139,7 +143,10 @@ export function silentFailoverSuite(setups: Setups): void {
       const outbox = createOutbox({ storage: site.storage, receivers: [slow], settings: SETTINGS });
       await outbox.transaction((tx) => fire(tx, Audited(null)));
       stack.use(await startRelay(outbox, { grace: { seconds: 1 } }));
-      await until("the outcome", async () => (await backendOf(site.direct).health()).owed === 0);
+      await until(
+        "the outcome",
+        async () => (await backendOf(site.direct).queries(monitorQueries).health()).owed === 0,
+      );
       const [delivery] = await backendOf(site.direct).findDeliveries({});
       assert.deepEqual([delivery!.status, delivery!.attempts, calls], [status, 1, 1]);
     };

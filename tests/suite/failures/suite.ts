@@ -23,6 +23,7 @@ import { message, OrderPlaced } from "../consuming/samples.ts";
 import { Source } from "../consuming/source.ts";
 import { type Logs, recordLogs } from "../outbox/logs.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** A migrated database of one test's own, with the table `effects (name)`. */
 export interface Site extends AsyncDisposable {
@@ -183,7 +184,10 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
 
   await end(site);
   const rows = (table: string) => site.query(`select status, attempts, lapses from ${site.table(table)}`);
-  await workers.until("the deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
+  await workers.until(
+    "the deliveries",
+    async () => (await backendOf(site.direct).queries(monitorQueries).health()).owed === 0,
+  );
   await workers.until("the messages", async () => {
     return (await rows("inbox")).filter(({ status }) => status === "processed").length === 2;
   });
@@ -192,7 +196,10 @@ async function surviveOutage<S extends Site>(workers: Workers<S>, { cause, begin
     "a write",
     () => relay.outbox.transaction((tx) => fire(tx, Paid(null))).then(() => true, () => false),
   );
-  await workers.until("the next deliveries", async () => (await backendOf(site.direct).health()).owed === 0);
+  await workers.until(
+    "the next deliveries",
+    async () => (await backendOf(site.direct).queries(monitorQueries).health()).owed === 0,
+  );
   await workers.close();
 
   assert.deepEqual(calls.toSorted(), ["inside", "ledger", "ledger", "ledger", "mail", "mail", "mail", "outside"], name);

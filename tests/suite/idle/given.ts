@@ -90,6 +90,7 @@ export class Given {
         if (typeof member !== "function") return member;
         return (...args: unknown[]) => {
           const result = member.apply(part, args);
+          if (name === "queries") return this.#tracked(result);
           if (!(result instanceof Promise)) return result;
           this.#pendingCalls++;
           return result.finally(() => this.#pendingCalls--);

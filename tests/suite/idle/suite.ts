@@ -19,13 +19,14 @@ import {
   runConsumer,
   type Settings,
 } from "../../../mod.ts";
-import { PROBED_ROWS } from "../../../src/storage/sql/cleanup.ts";
+import { PROBED_ROWS } from "../../../src/operations/prune/cleanup_queries.ts";
 import { inProcessBroker } from "../../../src/testing/in_process_broker.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
 import { stepsWithWork } from "../outbox/operations/prune_steps.ts";
 import { Given, type MeteredDatabase } from "./given.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { strandedQueries } from "../../../src/operations/prune/stranded_queries.ts";
 
 interface User {
   readonly id: number;
@@ -112,8 +113,7 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await fireFor(outbox, [...users(0, 1, 0), ...users(0, 1, 0), ...users(100, 3, LATER)]);
       assert.deepEqual(await deliverPending(outbox), { dead: 1 });
       // A waiting delivery starts the search for deleted events, which reads one page a minute.
-      backendOf(outbox.storage).operations.erasure!.cancelStranded = () =>
-        Promise.resolve({ deliveries: 0, next: null });
+      backendOf(outbox.storage).queries(strandedQueries).cancel = () => Promise.resolve({ deliveries: 0, next: null });
       const few = await relayReads(given, outbox);
       await fireFor(outbox, users(1000, 300, LATER));
       assertNoGrowth(few, await relayReads(given, outbox));
@@ -207,7 +207,7 @@ export function describeIdleWork(name: string, open: () => Promise<MeteredDataba
       await using _relay = await startRelay(outbox);
       await given.pass(3);
       let searches = 0;
-      backendOf(outbox.storage).operations.erasure!.cancelStranded = () => {
+      backendOf(outbox.storage).queries(strandedQueries).cancel = () => {
         searches++;
         return Promise.resolve({ deliveries: 0, next: null });
       };

@@ -13,7 +13,8 @@ import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Dialect, dialectOf } from "../storage/dialect.ts";
 import type { OpenDatabase, Row } from "../storage/harness.ts";
 import { nowAssertion } from "../../support/assert_now.ts";
-import { changedStorage, type StorageChanges } from "../../support/changed_storage.ts";
+import type { Runner } from "../../../src/storage/sql/runner.ts";
+import { changedQueries, changedStorage, type StorageChanges } from "../../support/changed_storage.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import type { Logs } from "./logs.ts";
 import { UNRELATED } from "./samples.ts";
@@ -92,6 +93,15 @@ export class Given {
   /** The storage, with some methods replaced; see `changedStorage`. */
   changed(changes: StorageChanges, storage: Backend = this.storage): Backend {
     return changedStorage(storage, changes);
+  }
+
+  /** The storage, with some queries of one set replaced; see `changedQueries`. */
+  changedQueries<Queries extends object>(
+    set: (runner: Runner) => Queries,
+    changes: Partial<NoInfer<Queries>>,
+    storage: Backend = this.storage,
+  ): Backend {
+    return changedQueries(storage, set, changes);
   }
 
   /** Fires in one transaction. */

@@ -23,6 +23,10 @@ import type { OpenDatabase } from "../storage/harness.ts";
 import { anEvent } from "../storage/samples.ts";
 import type { Cases, Given } from "./given.ts";
 import { keyedOrder, KeyedOrderPlaced, onKeyedOrder, onOrder, order, OrderPlaced } from "./samples.ts";
+import { applicationQueries } from "../../../src/storage/sql/queries/applications.ts";
+import { testQueries } from "../../../src/testing/queries.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
 
 const ENVELOPE = { event_id: "01890a5d-ac96-774b-bcce-b302099a8057", version: 1, payload: { orderId: 1 } };
 
@@ -69,7 +73,7 @@ async function declareAs(outbox: Outbox, role: Role, process: "an application" |
       ? JSON.stringify({ ...JSON.parse(definition), isOutsideTest: true })
       : definition,
   }));
-  await core.storage.applications.declare(core.identity.app, declarations);
+  await core.storage.queries(applicationQueries).declare(core.identity.app, declarations);
 }
 
 export const resetCases: Cases = {
@@ -91,14 +95,13 @@ export const resetCases: Cases = {
 
   "refuses messages and events of unknown origin, also after a test has fired": async (given) => {
     const outbox = outboxAt(given, "postgres://db/shop");
-    const { operations } = coreOf(outbox, "empty its tables").storage;
     await given.storage.transaction((tx) => given.storage.append(tx, [anEvent()], []));
     await assert.rejects(resetOutbox(outbox), /events that no test has fired/);
     // As the SQL function `fire` does.
     await given.storage.announce({ app: INTAKE_KEY, release: "", receivers: [INTAKE_KEY] });
     await given.fire(outbox, order());
     await assert.rejects(resetOutbox(outbox), /events were fired there from SQL/);
-    await operations.deleteAllRows();
+    await coreOf(outbox, "empty its tables").storage.queries(testQueries).deleteAllRows();
     await receiveMessage(billingOf(outbox), message());
     await given.fire(outboxAt(given, "postgres://db/shop"), order());
     await assert.rejects(resetOutbox(outbox), /a consumer's messages/);
@@ -108,7 +111,7 @@ export const resetCases: Cases = {
     const outbox = outboxAt(given, "postgres://db/shop_test");
     const core = coreOf(outbox, "beat");
     for (const kind of ["relay", "consumer"]) {
-      await core.storage.heartbeats.write("worker-1", JSON.stringify({ kind }), 60_000);
+      await core.storage.queries(heartbeatQueries).write("worker-1", JSON.stringify({ kind }), 60_000);
       await assert.rejects(resetOutbox(outbox), new RegExp(`the ${kind} worker-1 is running there`));
     }
     await using heartbeat = new Heartbeat(core, "worker-1", () => ({ kind: "relay" }) as WorkerReport);
@@ -156,8 +159,8 @@ export const resetCases: Cases = {
     await receiveMessage(billingOf(outbox), message("not an envelope"));
     const { storage } = coreOf(outbox, "fill its tables");
     await storage.inbox.announce("billing", [{ topic: "orders", version: 1 }]);
-    await storage.operations.rememberSuccess("stock");
-    await storage.heartbeats.write("worker", '{"isOfTest":true}', 60_000);
+    await storage.queries(successQueries).rememberSuccess("stock");
+    await storage.queries(heartbeatQueries).write("worker", '{"isOfTest":true}', 60_000);
     await database.query(`insert into ${database.table("cancellations")} values (1, 'request', 'not needed')`);
     await backgroundWork(outbox);
     const before = await countRows(database);

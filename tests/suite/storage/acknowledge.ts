@@ -17,6 +17,8 @@ import {
   succeeded,
 } from "./samples.ts";
 import { missingTable, SESSION_ENDED } from "../../support/database_errors.ts";
+import { cancelQueries } from "../../../src/operations/cancel/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 /** A statement that fails, in whatever SQL; the receiver swallows the error. */
 async function fail(given: Given, client: unknown): Promise<void> {
@@ -428,11 +430,12 @@ export const acknowledgeCases: Cases = {
     const others = await given.fire({ receivers: ["other"] });
     const [other] = await given.storage.findDeliveries({ eventId: others.id });
     const now = given.later(3_600_000);
-    const { operations } = given.storage;
     const deliveryIds = [held.fence.id, other!.id];
     const opened = await given.acknowledge(held);
     const isPassedBy = async (tx: StorageTransaction): Promise<void> => {
-      assert.deepEqual(await operations.cancellable({ deliveryIds, limit: 10 }, now, tx), [other!.id]);
+      assert.deepEqual(await given.storage.queries(cancelQueries).cancellable({ deliveryIds, limit: 10 }, now, tx), [
+        other!.id,
+      ]);
       assert.deepEqual(await given.claim({ now, within: tx }), []);
       const only = { deliveryIds: [held.fence.id] };
       const receivers = [{ key: "stock.reserve", leaseMs: 1_000 }];
@@ -440,7 +443,9 @@ export const acknowledgeCases: Cases = {
     };
     await isPassedBy(opened.tx);
     await opened.tx.savepoint(isPassedBy);
-    assert.deepEqual(await operations.cancel(deliveryIds, "mine", now, opened.tx), [other!.id]);
+    assert.deepEqual(await given.storage.queries(cancellationQueries).cancel(deliveryIds, "mine", now, opened.tx), [
+      other!.id,
+    ]);
     assert.equal(await opened.finish(succeeded), "applied");
     assert.deepEqual((await given.rows(now)).map((row) => row.status), ["succeeded", "cancelled"]);
   },
@@ -450,10 +455,12 @@ export const acknowledgeCases: Cases = {
     await given.fire({ receivers: ["inner"] });
     const inner = await given.claimOne({ receivers: ["inner"], leaseMs: 1 });
     const now = given.later(3_600_000);
-    const { operations } = given.storage;
     const outside = await given.acknowledge(outer);
     const inside = await given.acknowledge(inner, outside.tx);
-    assert.deepEqual(await operations.cancel([outer.fence.id, inner.fence.id], "both", now, inside.tx), []);
+    assert.deepEqual(
+      await given.storage.queries(cancellationQueries).cancel([outer.fence.id, inner.fence.id], "both", now, inside.tx),
+      [],
+    );
     assert.equal(await inside.finish(succeeded), "applied");
     assert.equal(await outside.finish(succeeded), "applied");
     assert.deepEqual((await given.rows(now)).map((row) => row.status), ["succeeded", "succeeded"]);

@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, dead, succeeded } from "./samples.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const blocksOnDead = true;
 
@@ -12,8 +16,6 @@ async function aBlockedKey(given: Given) {
   await given.settled(claimed.find(({ fence }) => fence.id === ids[0])!, dead());
   return { first: ids[0]!, second: ids[1]!, other: claimed.find(({ fence }) => fence.id === ids[2])! };
 }
-
-const operations = (given: Given) => given.storage.operations;
 
 export const blockedKeyCases: Cases = {
   "a dead row blocks only its key": async (given) => {
@@ -32,7 +34,7 @@ export const blockedKeyCases: Cases = {
 
   "a requeued row becomes the head and the key resumes": async (given) => {
     const { first, second } = await aBlockedKey(given);
-    assert.equal(await operations(given).requeue([first], given.now), 1);
+    assert.equal(await given.storage.queries(requeueQueries).requeue([first], given.now), 1);
     const [again] = await heads(given, { blocksOnDead });
     assert.equal(again!.fence.id, first);
     await given.settled(again!, succeeded);
@@ -41,18 +43,18 @@ export const blockedKeyCases: Cases = {
 
   "unblocking resumes the key and leaves the row dead": async (given) => {
     const { first, second } = await aBlockedKey(given);
-    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 1);
-    assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 1);
-    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 0);
-    assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 0);
+    assert.equal((await given.storage.queries(blockedKeyQueries).blocking("stock.reserve", "a")).length, 1);
+    assert.equal(await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now), 1);
+    assert.equal((await given.storage.queries(blockedKeyQueries).blocking("stock.reserve", "a")).length, 0);
+    assert.equal(await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now), 0);
     assert.deepEqual(idsOf(await heads(given, { blocksOnDead })), [second]);
     assert.equal((await given.row(first)).status, "dead");
   },
 
   "an unblocked row that is requeued and dies again blocks again": async (given) => {
     const { first } = await aBlockedKey(given);
-    await operations(given).unblock("stock.reserve", "a", given.now);
-    await operations(given).requeue([first], given.now);
+    await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now);
+    await given.storage.queries(requeueQueries).requeue([first], given.now);
     const [again] = await heads(given, { blocksOnDead });
     assert.equal(again!.fence.id, first);
     await given.settled(again!, dead());
@@ -61,9 +63,12 @@ export const blockedKeyCases: Cases = {
 
   "a row that was dead and is replayed blocks again when it dies": async (given) => {
     const { first } = await aBlockedKey(given);
-    await operations(given).unblock("stock.reserve", "a", given.now);
+    await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now);
     const { eventId } = await given.row(first);
-    await given.storage.reopen([{ eventId, deliveries: [aDelivery({ id: eventId }, { orderKey: "a" })] }], given.now);
+    await given.storage.queries(replayQueries).reopen([{
+      eventId,
+      deliveries: [aDelivery({ id: eventId }, { orderKey: "a" })],
+    }], given.now);
     const [again] = await heads(given, { blocksOnDead });
     await given.settled(again!, dead());
     assert.deepEqual(idsOf(await heads(given, { blocksOnDead })), []);
@@ -76,7 +81,10 @@ export const blockedKeyCases: Cases = {
       await given.settled(held!, settlement);
     }
     const { eventId } = await given.row(first);
-    await given.storage.reopen([{ eventId, deliveries: [aDelivery({ id: eventId }, { orderKey: "a" })] }], given.now);
+    await given.storage.queries(replayQueries).reopen([{
+      eventId,
+      deliveries: [aDelivery({ id: eventId }, { orderKey: "a" })],
+    }], given.now);
     const [again] = await heads(given, { blocksOnDead });
     assert.equal(again!.fence.id, first);
     await given.settled(again!, succeeded);
@@ -104,13 +112,15 @@ export const blockedKeyCases: Cases = {
     await given.settled(other, dead());
     const [c] = (await heads(given, { blocksOnDead })).filter(({ event }) => event.key === "c");
     await given.settled(c!, dead());
-    const count = () => operations(given).blocked(["stock.reserve", "other"], 10);
+    const count = () => given.storage.queries(monitorQueries).blocked(["stock.reserve", "other"], 10);
     // "a" alone: nothing is owed behind the dead rows of "b" and "c".
     assert.deepEqual(await count(), [{ receiverKey: "stock.reserve", keys: 1, first: ["a"] }]);
     await fireKeys(given, "b");
     assert.deepEqual(await count(), [{ receiverKey: "stock.reserve", keys: 2, first: ["a", "b"] }]);
-    assert.deepEqual((await operations(given).blocked(["stock.reserve"], 1))[0]!.first, ["a"]);
-    for (const key of ["a", "b"]) await operations(given).unblock("stock.reserve", key, given.now);
+    assert.deepEqual((await given.storage.queries(monitorQueries).blocked(["stock.reserve"], 1))[0]!.first, ["a"]);
+    for (const key of ["a", "b"]) {
+      await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", key, given.now);
+    }
     assert.deepEqual(await count(), []);
   },
 
@@ -124,11 +134,11 @@ export const blockedKeyCases: Cases = {
     for (const row of await heads(given)) await given.settled(row, dead());
     for (const key of ["a", "a#b"]) await fireKeys(given, key);
     for (const target of ["x", "y"]) await given.fire({ key: "a", target, orderKey: await digestOf(target) });
-    const blocked = await operations(given).blocked(["stock.reserve"], 10);
+    const blocked = await given.storage.queries(monitorQueries).blocked(["stock.reserve"], 10);
     assert.deepEqual(blocked, [{ receiverKey: "stock.reserve", keys: 4, first: ["a", "a#b"] }]);
-    assert.equal((await operations(given).blocking("stock.reserve", "a")).length, 3);
-    assert.equal(await operations(given).unblock("stock.reserve", "a", given.now), 3);
-    assert.equal((await operations(given).blocking("stock.reserve", "a#b")).length, 1);
-    assert.equal((await operations(given).blocking("stock.reserve", "ab")).length, 1);
+    assert.equal((await given.storage.queries(blockedKeyQueries).blocking("stock.reserve", "a")).length, 3);
+    assert.equal(await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now), 3);
+    assert.equal((await given.storage.queries(blockedKeyQueries).blocking("stock.reserve", "a#b")).length, 1);
+    assert.equal((await given.storage.queries(blockedKeyQueries).blocking("stock.reserve", "ab")).length, 1);
   },
 };

@@ -12,6 +12,7 @@ import { temporaryFile } from "../../support/databases.ts";
 import { turn } from "../../support/wait_for.ts";
 import type { BuiltinDriver } from "./open_builtin_sqlite.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Placed = event<{ note: string }>("orders.placed");
 const Vetoed = event<null>("orders.vetoed");
@@ -152,7 +153,7 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
 
   it("joins the application's open transaction ahead of a writer that waits for its lock", async () => {
     await using app = await open(driver);
-    await backendOf(app.outbox.storage).health();
+    await backendOf(app.outbox.storage).queries(monitorQueries).health();
     app.db.exec("begin immediate");
     const waiting = app.outbox.transaction((tx) => fire(tx, Placed({ note: "waiting" })));
     await turn();
@@ -254,7 +255,7 @@ export function builtinDriverTests(driver: BuiltinDriver): void {
     await using file = temporaryFile();
     const health = (path: string) => {
       const storage = backendOf(sqliteStorage(() => driver.connect(path)));
-      return storage.health().finally(() => storage.close());
+      return storage.queries(monitorQueries).health().finally(() => storage.close());
     };
     await assert.rejects(health(`${file.path}/missing/app.db`), DatabaseUnreachable);
     await assert.rejects(health(`${file.path}.new`), { name: "MigrationsMissing" });

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
-import type { CancelFilter } from "../../../src/storage/contract/operations.ts";
+import { type CancelFilter, cancelQueries } from "../../../src/operations/cancel/queries.ts";
 import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, released, retryIn, succeeded } from "./samples.ts";
 import { TRANSACTION_ENDED } from "../../support/database_errors.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 function cancel(given: Given, ids: readonly string[], now = given.now, within?: StorageTransaction): Promise<string[]> {
-  return given.storage.operations.cancel(ids, "no longer wanted", now, within);
+  return given.storage.queries(cancellationQueries).cancel(ids, "no longer wanted", now, within);
 }
 
 async function idOfLast(given: Given): Promise<string> {
@@ -16,7 +18,7 @@ async function idOfLast(given: Given): Promise<string> {
 
 /** What could be cancelled, by receiver. */
 async function cancellable(given: Given, filter: Partial<CancelFilter>, now = given.now): Promise<string[]> {
-  const ids = await given.storage.operations.cancellable({ limit: 100, ...filter }, now);
+  const ids = await given.storage.queries(cancelQueries).cancellable({ limit: 100, ...filter }, now);
   const rows = await given.rows();
   return ids.map((id) => rows.find((row) => row.id === id)!.receiverKey);
 }
@@ -96,13 +98,15 @@ export const cancelCases: Cases = {
   "a check of claims, a takeover and a later claim report the request": async (given) => {
     await given.fireMany(2);
     const [first, second] = (await given.claim({ leaseMs: 1_000 })).map(({ fence }) => fence);
-    const { operations } = backendOf(given.storage);
     await cancel(given, [first!.id]);
-    assert.deepEqual(await operations.claimStates([first!, second!, { ...second!, claimedBy: "another" }]), [
-      { kind: "cancelled", reason: "no longer wanted" },
-      { kind: "held" },
-      { kind: "lost" },
-    ]);
+    assert.deepEqual(
+      await backendOf(given.storage).claimStates([first!, second!, { ...second!, claimedBy: "another" }]),
+      [
+        { kind: "cancelled", reason: "no longer wanted" },
+        { kind: "held" },
+        { kind: "lost" },
+      ],
+    );
     const taken = await given.storage.take({ fence: first!, worker: "w", leaseMs: 1_000, now: given.now });
     assert.equal(taken!.cancelReason, "no longer wanted");
     const again = await given.claim({ now: given.later(2_000) });
@@ -156,7 +160,7 @@ export const cancelCases: Cases = {
       dueAt: null,
       dueInMs: null,
     };
-    await given.storage.reopen([{ eventId: event.id, deliveries: [newDelivery] }], given.now);
+    await given.storage.queries(replayQueries).reopen([{ eventId: event.id, deliveries: [newDelivery] }], given.now);
     const second = await given.claimOne();
     assert.ok(second.fence.claimedAt > first.fence.claimedAt);
     assert.equal(await given.settle(first, succeeded), "lost");
@@ -206,7 +210,7 @@ export const cancelCases: Cases = {
     );
     assert.equal((await given.row()).status, "pending");
     await given.storage.transaction(async (tx) => {
-      const ids = await given.storage.operations.cancellable(
+      const ids = await given.storage.queries(cancelQueries).cancellable(
         { receiverKeys: ["stock.reserve"], limit: 9 },
         given.now,
         tx,
@@ -241,7 +245,9 @@ export const cancelCases: Cases = {
   "uses the database clock by default": async (given) => {
     await given.fire({ at: given.later(-120_000) });
     const held = await given.claimOne({ now: given.later(-120_000), leaseMs: 60_000 });
-    assert.deepEqual(await given.storage.operations.cancel([held.fence.id], "no longer"), [held.fence.id]);
+    assert.deepEqual(await given.storage.queries(cancellationQueries).cancel([held.fence.id], "no longer"), [
+      held.fence.id,
+    ]);
     const { completedAt } = await given.row();
     given.assertNow(completedAt!);
   },

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, range, released, succeeded } from "./samples.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 function cancel(by: Backend, given: Given, ids: readonly string[], now = given.now): Promise<string[]> {
-  return by.operations.cancel(ids, "no longer wanted", now);
+  return by.queries(cancellationQueries).cancel(ids, "no longer wanted", now);
 }
 
 async function fired(given: Given, count: number): Promise<string[]> {
@@ -80,9 +81,9 @@ export const cancelRaceCases: Cases = {
     if (given.storage.capabilities.singleWriter) return;
     await given.fireMany(2);
     const fences = (await given.claim()).map(({ fence }) => fence);
-    const kinds = async () => (await backendOf(given.second).operations.claimStates(fences)).map(({ kind }) => kind);
+    const kinds = async () => (await backendOf(given.second).claimStates(fences)).map(({ kind }) => kind);
     await given.storage.transaction(async (tx) => {
-      await given.storage.operations.cancel([fences[0]!.id], "no longer", given.now, tx);
+      await given.storage.queries(cancellationQueries).cancel([fences[0]!.id], "no longer", given.now, tx);
       assert.deepEqual(await kinds(), ["locked", "held"]);
     });
     assert.deepEqual(await kinds(), ["cancelled", "held"]);
@@ -91,7 +92,7 @@ export const cancelRaceCases: Cases = {
   "a claim skips rows cancelled in an open transaction": async (given) => {
     const ids = await fired(given, 2);
     await given.storage.transaction(async (tx) => {
-      await given.storage.operations.cancel([ids[0]!], "no longer", given.now, tx);
+      await given.storage.queries(cancellationQueries).cancel([ids[0]!], "no longer", given.now, tx);
       if (given.storage.capabilities.singleWriter) return;
       const claimed = await given.claim({ by: given.second });
       assert.deepEqual(claimed.map(({ fence }) => fence.id), [ids[1]]);

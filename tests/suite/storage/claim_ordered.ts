@@ -16,6 +16,9 @@ import {
   retryIn,
   succeeded,
 } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
 
 /** Two rows of a key, of which the first is held. */
 async function aHeldKey(given: Given) {
@@ -44,7 +47,10 @@ function holds(settlement: Settlement, afterMs = 5_000) {
 
 /** Makes the delivery of an event owed again. */
 function reopen(given: Given, eventId: string, orderKey = "a") {
-  return given.storage.reopen([{ eventId, deliveries: [aDelivery({ id: eventId }, { orderKey })] }], given.now);
+  return given.storage.queries(replayQueries).reopen([{
+    eventId,
+    deliveries: [aDelivery({ id: eventId }, { orderKey })],
+  }], given.now);
 }
 
 /** A key whose second row runs while its first one, which was settled, was reopened in front of it. */
@@ -120,7 +126,7 @@ export const claimOrderedCases: Cases = {
 
   "a key continues when its head is cancelled": async (given) => {
     const [first, second] = await fireKeys(given, "a", "a");
-    assert.deepEqual(await given.storage.operations.cancel([first!], "why", given.now), [first]);
+    assert.deepEqual(await given.storage.queries(cancellationQueries).cancel([first!], "why", given.now), [first]);
     assert.deepEqual(idsOf(await heads(given)), [second]);
   },
 
@@ -159,7 +165,7 @@ export const claimOrderedCases: Cases = {
     await given.settled(held, dead());
     const [running] = await heads(given);
     assert.equal(running!.fence.id, second);
-    assert.equal(await given.storage.operations.requeue([first], given.now), 1);
+    assert.equal(await given.storage.queries(requeueQueries).requeue([first], given.now), 1);
     assert.deepEqual(idsOf(await heads(given)), []);
     await given.settled(running!, retryIn(0));
     assert.deepEqual(idsOf(await heads(given)), [first]);

@@ -5,6 +5,7 @@ import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { type Cases, Given } from "./given.ts";
 import { claimHeads, fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, anEvent, dead, range, released, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 /** Records `begin` and `end` per key. A key's rows must never overlap. */
 class Journal {
@@ -156,7 +157,7 @@ export const claimOrderedRaceCases: Cases = {
     const reopener = async () => {
       for (const round of range(12)) {
         const some = events.filter((_, n) => (n + round) % 3 === 0);
-        await given.storage.reopen(
+        await given.storage.queries(replayQueries).reopen(
           some.map(({ id, key }) => ({ eventId: id, deliveries: [aDelivery({ id }, { orderKey: key })] })),
           given.now,
         );

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import type { Cases } from "./given.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 export const consumersSeenCases: Cases = {
   "records each consumer's topic, version and last-seen time": async (given) => {
@@ -8,7 +9,7 @@ export const consumersSeenCases: Cases = {
     await inbox.announce("search", orders, given.now);
     await inbox.announce("billing", [{ topic: "order.placed", version: 1 }], given.now);
     await inbox.announce("search", orders.slice(0, 1), given.later(1000));
-    assert.deepEqual(await inbox.seen(), [
+    assert.deepEqual(await given.storage.queries(monitorQueries).seenConsumers(), [
       { consumer: "billing", topic: "order.placed", version: 1, lastSeen: given.now },
       { consumer: "search", topic: "order.paid", version: 1, lastSeen: given.now },
       { consumer: "search", topic: "order.placed", version: 2, lastSeen: given.later(1000) },
@@ -19,14 +20,17 @@ export const consumersSeenCases: Cases = {
     const { inbox } = given.storage;
     await inbox.announce("billing", [{ topic: "order.placed", version: 1 }], given.now);
     await inbox.announce("billing", [{ topic: "order.placed", version: 2 }], given.later(1000));
-    assert.deepEqual((await inbox.seen()).map(({ version, lastSeen }) => [version, lastSeen]), [
-      [1, given.now],
-      [2, given.later(1000)],
-    ]);
+    assert.deepEqual(
+      (await given.storage.queries(monitorQueries).seenConsumers()).map(({ version, lastSeen }) => [version, lastSeen]),
+      [
+        [1, given.now],
+        [2, given.later(1000)],
+      ],
+    );
   },
 
   "is empty without consumers": async (given) => {
     await given.storage.inbox.announce("billing", [], given.now);
-    assert.deepEqual(await given.storage.inbox.seen(), []);
+    assert.deepEqual(await given.storage.queries(monitorQueries).seenConsumers(), []);
   },
 };

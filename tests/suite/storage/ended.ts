@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import type { EndedFilter } from "../../../src/storage/contract/operations.ts";
+import { deliveryPageQueries, type EndedFilter } from "../../../src/storage/sql/queries/delivery_pages.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, orphaned, range, succeeded } from "./samples.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 /** `"receiver target error"` of a page. */
 async function page(given: Given, filter: Partial<EndedFilter> = {}): Promise<string[]> {
-  const rows = await given.storage.operations.ended({ status: "dead", limit: 100, ...filter });
+  const rows = await given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 100, ...filter });
   return rows.map(({ receiverKey, target, lastError }) => `${receiverKey} ${target} ${lastError}`);
 }
 
@@ -20,7 +21,7 @@ export const endedCases: Cases = {
     const event = await given.fire({ name: "orders.placed", target: "a" });
     await given.settled(await given.claimOne(), dead("Error: the last"), given.later(5));
     const { id } = await given.row();
-    assert.deepEqual(await given.storage.operations.ended({ status: "dead", limit: 10 }), [{
+    assert.deepEqual(await given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 10 }), [{
       id,
       eventId: event.id,
       eventName: "orders.placed",
@@ -38,7 +39,7 @@ export const endedCases: Cases = {
     await ended(given, ["a"], orphaned);
     await given.fire({ receivers: ["a"] });
     await given.fire({ receivers: ["a"] });
-    await given.storage.operations.cancel([(await given.rows()).at(-1)!.id], "no longer", given.now);
+    await given.storage.queries(cancellationQueries).cancel([(await given.rows()).at(-1)!.id], "no longer", given.now);
     assert.deepEqual(await page(given), ["a  Error: dead"]);
     assert.equal((await page(given, { status: "orphaned" })).length, 1);
     assert.deepEqual(await page(given, { status: "cancelled" }), ["a  no longer"]);
@@ -47,11 +48,16 @@ export const endedCases: Cases = {
   "pages by receiver and id without duplicates": async (given) => {
     for (const n of range(3)) await ended(given, ["b", "a", "c"], dead(`Error: ${n}`));
     for (const filter of [{}, { receiverKey: "b" }]) {
-      const whole = await given.storage.operations.ended({ status: "dead", limit: 100, ...filter });
+      const whole = await given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 100, ...filter });
       const pages = [];
       let after: EndedFilter["after"];
       for (;;) {
-        const rows = await given.storage.operations.ended({ status: "dead", limit: 2, after, ...filter });
+        const rows = await given.storage.queries(deliveryPageQueries).ended({
+          status: "dead",
+          limit: 2,
+          after,
+          ...filter,
+        });
         if (rows.length === 0) break;
         pages.push(...rows);
         after = { receiverKey: rows.at(-1)!.receiverKey, id: rows.at(-1)!.id };
@@ -69,7 +75,7 @@ export const endedCases: Cases = {
     await ended(given, ["a", "b"]);
     const [first, second] = await given.rows();
     const of = (filter: Partial<EndedFilter>) =>
-      given.storage.operations.ended({ status: "dead", limit: 10, ...filter })
+      given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 10, ...filter })
         .then((rows) => rows.map(({ id }) => id));
     assert.deepEqual(await of({ receiverKey: "b" }), [second!.id]);
     assert.deepEqual(await of({ deliveryIds: [first!.id, first!.id, "99999"] }), [first!.id]);
@@ -84,7 +90,7 @@ export const endedCases: Cases = {
   "a row whose event was deleted is shown without a name": async (given) => {
     await ended(given, ["a"]);
     await given.database.query(`delete from ${given.database.table("events")}`);
-    const [row] = await given.storage.operations.ended({ status: "dead", limit: 10 });
+    const [row] = await given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 10 });
     assert.equal(row!.eventName, null);
   },
 

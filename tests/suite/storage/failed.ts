@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
-import type { FailedFilter, FailedRecord } from "../../../src/storage/contract/operations.ts";
+import {
+  deliveryPageQueries,
+  type FailedFilter,
+  type FailedRecord,
+} from "../../../src/storage/sql/queries/delivery_pages.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, range, retryIn, succeeded } from "./samples.ts";
 
@@ -16,7 +20,7 @@ export const failedCases: Cases = {
     const event = await given.fire({ name: "orders.placed", target: "a" });
     await given.settled(await given.claimOne(), retryIn(5000, "Error: no luck"));
     const { id, availableAt } = await given.row();
-    assert.deepEqual(await given.storage.operations.failed({ limit: 10 }), [{
+    assert.deepEqual(await given.storage.queries(deliveryPageQueries).failed({ limit: 10 }), [{
       id,
       eventId: event.id,
       eventName: "orders.placed",
@@ -37,26 +41,30 @@ export const failedCases: Cases = {
     await given.settled(first!, dead());
     await given.settled(second!, succeeded);
     await given.fire({ receivers: ["pending"] });
-    assert.deepEqual(keysOf(await given.storage.operations.failed({ limit: 10 })), ["failed"]);
+    assert.deepEqual(keysOf(await given.storage.queries(deliveryPageQueries).failed({ limit: 10 })), ["failed"]);
   },
 
   "pages by receiver, time and id without duplicates": async (given) => {
     for (const n of range(3)) await failed(given, ["b", "a", "c"], 9000 - n * 1000);
-    const whole = await given.storage.operations.failed({ limit: 100 });
+    const whole = await given.storage.queries(deliveryPageQueries).failed({ limit: 100 });
     assert.deepEqual(keysOf(whole), ["a", "a", "a", "b", "b", "b", "c", "c", "c"]);
     for (const limit of [1, 2, 4]) {
       const pages: FailedRecord[] = [];
       for (let after: FailedFilter["after"];; after = pages.at(-1)) {
-        const page = await given.storage.operations.failed({ after, limit });
+        const page = await given.storage.queries(deliveryPageQueries).failed({ after, limit });
         if (page.length === 0) break;
         assert.ok(page.length <= limit);
         pages.push(...page);
       }
       assert.deepEqual(pages, whole);
     }
-    const ofOne = await given.storage.operations.failed({ receiverKey: "b", limit: 100 });
+    const ofOne = await given.storage.queries(deliveryPageQueries).failed({ receiverKey: "b", limit: 100 });
     assert.deepEqual(ofOne, whole.slice(3, 6));
-    const rest = await given.storage.operations.failed({ receiverKey: "b", after: ofOne[0], limit: 100 });
+    const rest = await given.storage.queries(deliveryPageQueries).failed({
+      receiverKey: "b",
+      after: ofOne[0],
+      limit: 100,
+    });
     assert.deepEqual(rest, whole.slice(4, 6));
     const moments = whole.filter(({ receiverKey }) => receiverKey === "a").map(({ availableAt }) => availableAt);
     assert.ok(moments[0]! < moments[1]! && moments[1]! < moments[2]!);

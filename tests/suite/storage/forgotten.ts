@@ -3,6 +3,8 @@ import { all, type Cases } from "./given.ts";
 import { pruned } from "./prune.ts";
 import { wanted } from "./reopen.ts";
 import { dead, forgotten, range, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
 
 export const forgottenCases: Cases = {
   "deletes the delivery and keeps the event": async (given) => {
@@ -108,8 +110,8 @@ export const forgottenCases: Cases = {
     const held = await given.claimOne();
     await given.settled(held, forgotten);
     const again = [wanted(event, { receiverKey: "stock.reserve" })];
-    assert.deepEqual(await given.storage.operations.countReopen(again), { reopened: 0, added: 1 });
-    assert.deepEqual(await given.storage.reopen(again, given.now), { reopened: 0, added: 1 });
+    assert.deepEqual(await given.storage.queries(replayQueries).countReopen(again), { reopened: 0, added: 1 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen(again, given.now), { reopened: 0, added: 1 });
     const added = await given.claimOne();
     assert.ok(BigInt(added.fence.id) > BigInt(held.fence.id));
     assert.equal(await given.settle(held, forgotten), "gone");
@@ -125,10 +127,9 @@ export const forgottenCases: Cases = {
   },
 
   "updates the receiver's last success unless a later one exists": async (given) => {
-    const { operations } = given.storage;
-    await Promise.all(range(5).map((n) => operations.rememberSuccess("a", given.later(n))));
-    await operations.rememberSuccess("b", given.later(7));
-    const { successes } = await operations.lastSuccesses(["a", "b", "c"], given.now);
+    await Promise.all(range(5).map((n) => given.storage.queries(successQueries).rememberSuccess("a", given.later(n))));
+    await given.storage.queries(successQueries).rememberSuccess("b", given.later(7));
+    const { successes } = await given.storage.queries(successQueries).lastSuccesses(["a", "b", "c"], given.now);
     const found = Object.fromEntries(successes.map(({ receiverKey, succeededAt }) => [receiverKey, succeededAt]));
     assert.deepEqual(found, { a: given.later(4), b: given.later(7) });
   },

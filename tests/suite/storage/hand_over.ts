@@ -6,6 +6,7 @@ import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { fireKeys, heads } from "./ordered_given.ts";
 import { aDelivery, dead, released, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 interface Options extends Partial<Pick<HandOverRequest, "maxBytes" | "now">> {
   readonly blocksOnDead?: boolean;
@@ -24,7 +25,10 @@ function handOver(given: Given, held: readonly ClaimedDelivery[], options: Optio
 }
 
 function reopen(given: Given, { event }: ClaimedDelivery) {
-  return given.storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { orderKey: "a" })] }], given.now);
+  return given.storage.queries(replayQueries).reopen([{
+    eventId: event.id,
+    deliveries: [aDelivery(event, { orderKey: "a" })],
+  }], given.now);
 }
 
 export const handOverCases: Cases = {

@@ -1,18 +1,19 @@
 import assert from "node:assert/strict";
-import type { HealthRecord, ReceiverHealthRecord } from "../../../src/storage/contract/records.ts";
+import type { ReceiverHealthRecord } from "../../../src/storage/contract/records.ts";
+import { type HealthRecord, monitorQueries } from "../../../src/operations/monitor/queries.ts";
 import type { Cases, Given } from "./given.ts";
 import { dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
 
 const nothing = { owed: 0, scheduled: 0, claimed: 0, lapsed: 0, dead: 0, orphaned: 0, oldestOwedSince: null };
 
 async function totals(given: Given, now = given.now): Promise<Omit<HealthRecord, "receivers">> {
-  const { receivers: _, ...rest } = await given.storage.health(now);
+  const { receivers: _, ...rest } = await given.storage.queries(monitorQueries).health(now);
   return rest;
 }
 
 export const healthCases: Cases = {
   "an empty database owes nothing": async (given) => {
-    assert.deepEqual(await given.storage.health(given.now), { ...nothing, receivers: [] });
+    assert.deepEqual(await given.storage.queries(monitorQueries).health(given.now), { ...nothing, receivers: [] });
   },
 
   "a pending row is owed": async (given) => {
@@ -56,7 +57,7 @@ export const healthCases: Cases = {
 
   "a successful row is not counted": async (given) => {
     await given.settled(await given.held(), succeeded);
-    assert.deepEqual(await given.storage.health(given.now), { ...nothing, receivers: [] });
+    assert.deepEqual(await given.storage.queries(monitorQueries).health(given.now), { ...nothing, receivers: [] });
   },
 
   "every row is counted once": async (given) => {
@@ -111,7 +112,7 @@ export const healthCases: Cases = {
     await given.settled(await given.claimOne({ receivers: ["two"], limit: 1 }), dead());
     await given.fireMany(1, "two");
     await given.claimOne({ receivers: ["three"], limit: 1 });
-    const { receivers } = await given.storage.health(given.now);
+    const { receivers } = await given.storage.queries(monitorQueries).health(given.now);
     const owed = { ...nothing, oldestOwedSince: given.now };
     const expected: ReceiverHealthRecord[] = [
       { ...owed, receiverKey: "three", owed: 3, claimed: 1 },
@@ -125,20 +126,20 @@ export const healthCases: Cases = {
     for (const key of ["c", "a", "b"]) await given.fireMany(1, key);
     await given.fireMany(1, "b");
     await given.settled(await given.claimOne({ receivers: ["b"], limit: 1 }), dead());
-    const { receivers } = await given.storage.health(given.now);
+    const { receivers } = await given.storage.queries(monitorQueries).health(given.now);
     assert.deepEqual(receivers.map(({ receiverKey }) => receiverKey), ["b", "a", "c"]);
   },
 
   "a receiver with nothing but dead rows is named": async (given) => {
     await given.settled(await given.held(), dead());
-    const { receivers } = await given.storage.health(given.now);
+    const { receivers } = await given.storage.queries(monitorQueries).health(given.now);
     assert.deepEqual(receivers, [{ ...nothing, receiverKey: "stock.reserve", dead: 1 }]);
   },
 
   "receiver counts add up to the totals": async (given) => {
     for (const n of range(4)) await given.fireMany(n + 1, `receiver-${n}`);
     await given.claim({ receivers: ["receiver-2", "receiver-3"], limit: 5 });
-    const { receivers, ...whole } = await given.storage.health(given.now);
+    const { receivers, ...whole } = await given.storage.queries(monitorQueries).health(given.now);
     const sum = (count: "owed" | "claimed" | "lapsed") => receivers.reduce((total, each) => total + each[count], 0);
     assert.deepEqual([sum("owed"), sum("claimed"), sum("lapsed")], [whole.owed, whole.claimed, whole.lapsed]);
     assert.deepEqual([whole.owed, whole.claimed], [10, 5]);
@@ -147,7 +148,7 @@ export const healthCases: Cases = {
   "uses the database clock by default": async (given) => {
     await given.fire({ dueAt: given.later(-60_000), at: given.later(-120_000) });
     await given.fire({ dueAt: given.later(60_000) });
-    const { owed, scheduled } = await given.storage.health();
+    const { owed, scheduled } = await given.storage.queries(monitorQueries).health();
     assert.deepEqual([owed, scheduled], [1, 1]);
   },
 };

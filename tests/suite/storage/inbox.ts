@@ -4,6 +4,8 @@ import type { ClaimedMessage, Parking } from "../../../src/storage/contract/inbo
 import { HANG_LIMIT_MS } from "../../support/wait_for.ts";
 import type { Cases, Given } from "./given.ts";
 import { aMessage, range } from "./samples.ts";
+import { messageQueries } from "../../../src/operations/messages/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const CLAIM = { consumer: "billing", worker: "w", leaseMs: 60_000, limit: 10, outside: false };
 const NOW: Parking = { attempts: 1, maxAttempts: 5, wait: { ms: 0 }, error: "Error: no luck" };
@@ -143,7 +145,7 @@ export const inboxCases: Cases = {
         ["parked", 2],
       ],
     );
-    const [record, ...more] = await inbox.dead({ limit: 10 });
+    const [record, ...more] = await given.storage.queries(messageQueries).dead({ limit: 10 });
     assert.equal(more.length, 0);
     assert.deepEqual([record!.messageId, record!.reason, record!.error, record!.attempts, record!.diedAt], [
       "dead",
@@ -152,7 +154,7 @@ export const inboxCases: Cases = {
       2,
       given.now,
     ]);
-    assert.equal(await inbox.replay([record!.id], given.later(2000)), 1);
+    assert.equal(await given.storage.queries(messageQueries).replay([record!.id], given.later(2000)), 1);
     const [again] = await claimed(given, given.later(2000));
     assert.deepEqual([again?.messageId, again?.attempts, again?.ageMs], ["dead", 0, 0]);
     assert.deepEqual(again?.body, new TextEncoder().encode("{}"));
@@ -168,7 +170,7 @@ export const inboxCases: Cases = {
     assert.deepEqual([await opens(earlier!), await opens(later!)], [false, true]);
     const outcome = { kind: "dead", counted: true, reason: "exhausted", error: "Error: late" } as const;
     assert.equal(await inbox.settle(earlier!.fence, outcome, given.now), false);
-    assert.deepEqual(await inbox.dead({ limit: 10 }), []);
+    assert.deepEqual(await given.storage.queries(messageQueries).dead({ limit: 10 }), []);
   },
 
   "a rollback undoes the row lock and the settlement": async (given) => {
@@ -206,7 +208,7 @@ export const inboxCases: Cases = {
     assert.equal(await inbox.deadLetter(aMessage("1", { version: null }), asDead, given.now), true);
     assert.equal(await inbox.deadLetter(aMessage("1"), asDead, given.now), false);
     assert.equal(await inbox.park(aMessage("1"), NOW, given.now), false);
-    assert.equal((await inbox.dead({ limit: 10 })).length, 1);
+    assert.equal((await given.storage.queries(messageQueries).dead({ limit: 10 })).length, 1);
     assert.equal(
       await given.storage.transaction((tx) => inbox.begin(tx, aMessage("1"), HANG_LIMIT_MS, given.now)),
       false,
@@ -231,23 +233,28 @@ export const inboxCases: Cases = {
     const fence = await hold();
     assert.notEqual(fence, null);
     assert.equal(await hold(), null);
-    assert.deepEqual(await inbox.gaps({ limit: 10 }, given.later(999)), []);
-    const [gap] = await inbox.gaps({ limit: 10 }, given.later(1000));
+    assert.deepEqual(await given.storage.queries(messageQueries).gaps({ limit: 10 }, given.later(999)), []);
+    const [gap] = await given.storage.queries(messageQueries).gaps({ limit: 10 }, given.later(1000));
     assert.deepEqual([gap?.messageId, gap?.claimedBy, gap?.claimedAt, gap?.lapsedAt], [
       "1",
       "w",
       given.now,
       given.later(1000),
     ]);
-    assert.deepEqual(await inbox.health(given.later(1000)), [{ consumer: "billing", parked: 0, dead: 0, gaps: 1 }]);
-    assert.equal(await inbox.reconcile([gap!.id], given.later(999)), 0);
-    assert.equal(await inbox.reconcile([gap!.id], given.later(1000)), 1);
-    assert.equal(await inbox.reconcile([gap!.id], given.later(1000)), 0);
+    assert.deepEqual(await given.storage.queries(monitorQueries).inboxHealth(given.later(1000)), [{
+      consumer: "billing",
+      parked: 0,
+      dead: 0,
+      gaps: 1,
+    }]);
+    assert.equal(await given.storage.queries(messageQueries).reconcile([gap!.id], given.later(999)), 0);
+    assert.equal(await given.storage.queries(messageQueries).reconcile([gap!.id], given.later(1000)), 1);
+    assert.equal(await given.storage.queries(messageQueries).reconcile([gap!.id], given.later(1000)), 0);
     assert.equal(await inbox.settle(fence!, { kind: "processed" }, given.later(1000)), false, "It is another's now");
     const [again] = await claimed(given, given.later(1000), { outside: true });
     assert.equal(again?.messageId, "1");
     assert.equal(
-      (await inbox.gaps({ limit: 10 }, given.later(120_000))).length,
+      (await given.storage.queries(messageQueries).gaps({ limit: 10 }, given.later(120_000))).length,
       1,
       "A death in the retry is a gap too",
     );
@@ -257,16 +264,33 @@ export const inboxCases: Cases = {
     const { inbox } = given.storage;
     const asDead = { attempts: 0, maxAttempts: 5, reason: "permanent", error: "x" } as const;
     for (const n of range(5)) await inbox.deadLetter(aMessage(`m${n}`), asDead, given.later(n * 1000));
-    const first = await inbox.dead({ limit: 3 });
-    const rest = await inbox.dead({ limit: 3, after: first.at(-1)!.id });
+    const first = await given.storage.queries(messageQueries).dead({ limit: 3 });
+    const rest = await given.storage.queries(messageQueries).dead({ limit: 3, after: first.at(-1)!.id });
     assert.deepEqual(idsOf([...first, ...rest]), ["m0", "m1", "m2", "m3", "m4"]);
-    assert.deepEqual(idsOf(await inbox.dead({ limit: 9, since: given.later(1000), until: given.later(3000) })), [
-      "m1",
-      "m2",
-    ]);
-    assert.deepEqual(idsOf(await inbox.dead({ limit: 9, messageIds: ["m4", "none"] })), ["m4"]);
-    assert.equal(await inbox.discard(first.map(({ id }) => id), given.now), 3);
-    assert.deepEqual(await inbox.health(given.now), [{ consumer: "billing", parked: 0, dead: 2, gaps: 0 }]);
+    assert.deepEqual(
+      idsOf(
+        await given.storage.queries(messageQueries).dead({
+          limit: 9,
+          since: given.later(1000),
+          until: given.later(3000),
+        }),
+      ),
+      [
+        "m1",
+        "m2",
+      ],
+    );
+    assert.deepEqual(
+      idsOf(await given.storage.queries(messageQueries).dead({ limit: 9, messageIds: ["m4", "none"] })),
+      ["m4"],
+    );
+    assert.equal(await given.storage.queries(messageQueries).discard(first.map(({ id }) => id), given.now), 3);
+    assert.deepEqual(await given.storage.queries(monitorQueries).inboxHealth(given.now), [{
+      consumer: "billing",
+      parked: 0,
+      dead: 2,
+      gaps: 0,
+    }]);
   },
 
   "announcing again updates a consumer's last-seen time": async (given) => {
@@ -274,7 +298,7 @@ export const inboxCases: Cases = {
     await inbox.announce("b", [{ topic: "t", version: 2 }, { topic: "t", version: 1 }], given.now);
     await inbox.announce("a", [{ topic: "t", version: 1 }], given.now);
     await inbox.announce("b", [{ topic: "t", version: 2 }], given.later(1000));
-    assert.deepEqual(await inbox.seen(), [
+    assert.deepEqual(await given.storage.queries(monitorQueries).seenConsumers(), [
       { consumer: "a", topic: "t", version: 1, lastSeen: given.now },
       { consumer: "b", topic: "t", version: 1, lastSeen: given.now },
       { consumer: "b", topic: "t", version: 2, lastSeen: given.later(1000) },

@@ -7,6 +7,7 @@ import { type Cases, Given } from "./given.ts";
 import type { OpenDatabase } from "./harness.ts";
 import { range } from "./samples.ts";
 import { missingTable } from "../../support/database_errors.ts";
+import { checkQueries } from "../../../src/operations/checks/queries.ts";
 
 function open(given: Given): Promise<OpenDatabase> {
   return given.fresh();
@@ -47,7 +48,7 @@ async function restoresLostRecords(given: Given, first: number): Promise<void> {
       assert.deepEqual(steps(await storage.migrate()), steps(lost));
       assert.deepEqual(await storage.pendingMigrations(), []);
     }
-    assert.deepEqual((await storage.operations.inspect()).missing, []);
+    assert.deepEqual((await storage.queries(checkQueries).inspect()).missing, []);
   }
 }
 

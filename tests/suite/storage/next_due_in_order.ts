@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import type { Cases, Given } from "./given.ts";
 import { fireKeys, heads } from "./ordered_given.ts";
 import { dead, released, retryIn, succeeded } from "./samples.ts";
+import { blockedKeyQueries } from "../../../src/operations/requeue/blocked_key_queries.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 function next(given: Given, blocksOnDead = false, now = given.now): Promise<number | null> {
   return given.storage.nextDueInOrder([{ key: "stock.reserve", blocksOnDead }], now);
@@ -48,7 +50,7 @@ export const nextDueInOrderCases: Cases = {
     await given.settled(held!, dead());
     assert.equal(await next(given, true), null);
     assert.equal(await next(given, false), 0);
-    await given.storage.operations.unblock("stock.reserve", "a", given.now);
+    await given.storage.queries(blockedKeyQueries).unblock("stock.reserve", "a", given.now);
     assert.equal(await next(given, true), 0);
   },
 
@@ -66,7 +68,10 @@ export const nextDueInOrderCases: Cases = {
       dueAt: null,
       dueInMs: null,
     };
-    await given.storage.reopen([{ eventId, deliveries: [{ ...newDelivery, orderKey: "a" }] }], given.now);
+    await given.storage.queries(replayQueries).reopen(
+      [{ eventId, deliveries: [{ ...newDelivery, orderKey: "a" }] }],
+      given.now,
+    );
     assert.equal(await next(given), 3_000);
   },
 };

@@ -26,6 +26,8 @@ import { ofEachPostgresJs } from "../../support/postgresjs.ts";
 import { type TcpProxy, tcpProxy } from "../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { recovers, StoppedClock, timingOut } from "../../support/manual_time.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const { url } = postgresUrls().at(-1)!;
 
@@ -152,8 +154,9 @@ const ways: Record<string, (storage: Backend) => Promise<unknown>> = {
   unlistedReceivers: (storage) => storage.unlistedReceivers(["plain"], 1000),
   announce: (storage) => storage.announce({ app: "a", release: "1", receivers: ["plain"] }),
   acknowledge: (storage) => storage.acknowledge(fence, { timeoutMs: 1000 }),
-  reopen: (storage) => storage.reopen([{ eventId: anEvent().id, deliveries: [aDelivery(anEvent())] }]),
-  health: (storage) => storage.health(),
+  reopen: (storage) =>
+    storage.queries(replayQueries).reopen([{ eventId: anEvent().id, deliveries: [aDelivery(anEvent())] }]),
+  health: (storage) => storage.queries(monitorQueries).health(),
   findEvents: (storage) => storage.findEvents({ name: "a" }),
   findDeliveries: (storage) => storage.findDeliveries({ receiverKey: "a" }),
   pendingMigrations: (storage) => storage.pendingMigrations(),
@@ -279,7 +282,7 @@ export function outageSuite(driver: Driver): void {
       given.proxy.heal();
     }
     await load();
-    await waitFor(async () => (await direct.health()).owed === 0, { what: "all to be paid" });
+    await waitFor(async () => (await direct.queries(monitorQueries).health()).owed === 0, { what: "all to be paid" });
     given.stop.abort();
     await relay;
     await aside.close();
@@ -362,7 +365,7 @@ export function outageSuite(driver: Driver): void {
       }
       await given.place.sql.unsafe(`alter table ${given.table(table)} add column later_${table} int`);
     }
-    await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all" });
+    await waitFor(async () => (await given.storage.queries(monitorQueries).health()).owed === 0, { what: "all" });
     given.stop.abort();
     await relay;
     await check(given, fired);

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
-import type { PruneBatch, PruneRequest, PruneRule } from "../../../src/storage/contract/operations.ts";
+import { type PruneBatch, pruneQueries, type PruneRequest } from "../../../src/operations/prune/queries.ts";
+import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import type { NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Fired, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
 import { aDelivery, anEvent, dead, inOrder, orphaned, range, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
 
 export const DAY = 86_400_000;
 const arms: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
@@ -44,7 +47,7 @@ export async function batches(
   const done: PruneBatch[] = [];
   let after: string | null = "";
   while (after !== null) {
-    const batch: PruneBatch = await by.operations.prune(request(rule, { ...fields, after }), now);
+    const batch: PruneBatch = await by.queries(pruneQueries).prune(request(rule, { ...fields, after }), now);
     done.push(batch);
     after = batch.next;
     assert.ok(done.length < 1_000, "It does not end");
@@ -197,7 +200,7 @@ export const pruneCases: Cases = {
       for (const rule of ["ordinary", "own"] as const) {
         let after: string | null = "";
         while (after !== null) {
-          const { next, events, deliveries }: PruneBatch = await given.storage.operations.prune(
+          const { next, events, deliveries }: PruneBatch = await given.storage.queries(pruneQueries).prune(
             request(rule, { maxRows: 4, after }),
             given.later(100 * DAY),
           );
@@ -216,11 +219,13 @@ export const pruneCases: Cases = {
     given,
   ) => {
     const receivers = range(5).map((n) => `r${n}`);
-    const { operations } = given.storage;
     for (const rule of arms) {
       const kept = await ended(given, "own", dead(), { retentionSeconds: 400 * 86_400 });
       const event = await ended(given, rule, rule === "succeeded" ? succeeded : dead(), { receivers });
-      const cut = await operations.prune(request(rule, { maxRows: 2 }), given.later(100 * DAY));
+      const cut = await given.storage.queries(pruneQueries).prune(
+        request(rule, { maxRows: 2 }),
+        given.later(100 * DAY),
+      );
       assert.deepEqual([cut.events, cut.deliveries], [0, 2], rule);
       const left = (await given.storage.findDeliveries({ eventId: event.id })).map(({ id }) => id);
       assert.equal(left.length, 3);
@@ -228,11 +233,21 @@ export const pruneCases: Cases = {
         eventId: event.id,
         deliveries: receivers.map((receiverKey) => aDelivery(event, { receiverKey })),
       }];
-      assert.deepEqual(await operations.countReopen(again), { reopened: 0, added: 0 });
-      assert.deepEqual(await given.storage.reopen(again, given.now), { reopened: 0, added: 0 });
-      assert.equal(await operations.requeue(left, given.now), 0);
+      assert.deepEqual(await given.storage.queries(replayQueries).countReopen(again), { reopened: 0, added: 0 });
+      assert.deepEqual(await given.storage.queries(replayQueries).reopen(again, given.now), { reopened: 0, added: 0 });
+      assert.equal(await given.storage.queries(requeueQueries).requeue(left, given.now), 0);
       assert.equal((await given.storage.findDeliveries({ eventId: event.id })).length, 3);
-      assert.deepEqual(await operations.countPrunable(90 * DAY, null, given.now), { events: 1, deliveries: 3 });
+      assert.deepEqual(
+        await given.storage.queries(pruneQueries).countPrunable(
+          { retentionMs: 90 * DAY, blockingReceivers: [] },
+          null,
+          given.now,
+        ),
+        {
+          events: 1,
+          deliveries: 3,
+        },
+      );
       const done = await batches(given, "own", { maxRows: 2 }, { now: given.now });
       assert.deepEqual(done.map(({ events, deliveries }) => [events, deliveries]).slice(0, 2), [[0, 2], [1, 1]], rule);
       assert.deepEqual(await ids(given), [kept.id]);
@@ -242,15 +257,20 @@ export const pruneCases: Cases = {
 
   "a retained event loses no deliveries": async (given) => {
     const event = await ended(given, "ordinary", dead(), { receivers: ["a", "b", "c"] });
-    const { operations } = given.storage;
-    await operations.requeue((await given.rows()).slice(0, 1).map(({ id }) => id), given.now);
-    const left = await operations.prune(request("ordinary", { maxRows: 1 }), given.later(100 * DAY));
+    await given.storage.queries(requeueQueries).requeue(
+      (await given.rows()).slice(0, 1).map(({ id }) => id),
+      given.now,
+    );
+    const left = await given.storage.queries(pruneQueries).prune(
+      request("ordinary", { maxRows: 1 }),
+      given.later(100 * DAY),
+    );
     assert.deepEqual([left.events, left.deliveries], [0, 0]);
     const again = [{
       eventId: event.id,
       deliveries: ["a", "b", "c"].map((key) => aDelivery(event, { receiverKey: key })),
     }];
-    assert.deepEqual(await given.storage.reopen(again, given.now), { reopened: 2, added: 0 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen(again, given.now), { reopened: 2, added: 0 });
   },
 
   "deletes an event after deliveries that exactly fill a batch": async (given) => {
@@ -300,7 +320,7 @@ export const pruneCases: Cases = {
   "uses the database clock by default": async (given) => {
     for (const rule of arms) await ended(given, rule, succeeded);
     for (const rule of arms) {
-      const { events } = await given.storage.operations.prune(request(rule));
+      const { events } = await given.storage.queries(pruneQueries).prune(request(rule));
       assert.equal(events, rule === "succeeded" || rule === "settled" ? 1 : 0, rule);
     }
   },
@@ -308,7 +328,9 @@ export const pruneCases: Cases = {
   "a pruned event cannot be replayed": async (given) => {
     const event = await ended(given, "ordinary", succeeded);
     assert.equal(await pruned(given, "ordinary"), 1);
-    const replayed = await given.storage.reopen([wanted(event, { receiverKey: "stock.reserve" })], given.now);
+    const replayed = await given.storage.queries(replayQueries).reopen([
+      wanted(event, { receiverKey: "stock.reserve" }),
+    ], given.now);
     assert.deepEqual(replayed, { reopened: 0, added: 0 });
     assert.deepEqual(await given.rows(), []);
   },
@@ -316,7 +338,7 @@ export const pruneCases: Cases = {
   "keeps a reopened event until it is settled again, under every retention": async (given) => {
     for (const rule of arms) {
       const event = await ended(given, rule, succeeded);
-      await given.storage.reopen([wanted(event, { receiverKey: "stock.reserve" })], given.now);
+      await given.storage.queries(replayQueries).reopen([wanted(event, { receiverKey: "stock.reserve" })], given.now);
       assert.equal(await pruned(given, rule), 0, rule);
       await given.settled(await given.claimOne(), succeeded);
       assert.equal(await pruned(given, rule), 1, rule);
@@ -342,23 +364,67 @@ export const pruneCases: Cases = {
   "counting omits an event that waits for a success but has a dead delivery": async (given) => {
     await ended(given, "succeeded", succeeded);
     await ended(given, "succeeded", dead());
-    assert.deepEqual(await given.storage.operations.countPrunable(90 * DAY, null, given.now), {
-      events: 1,
-      deliveries: 1,
-    });
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable(
+        { retentionMs: 90 * DAY, blockingReceivers: [] },
+        null,
+        given.now,
+      ),
+      {
+        events: 1,
+        deliveries: 1,
+      },
+    );
   },
 
   "counting includes each event once and changes nothing": async (given) => {
     for (const rule of arms) await ended(given, rule, succeeded, { receivers: ["a", "b"] });
     await given.fire(ofArm.settled);
     await given.fire();
-    const { operations } = given.storage;
     const now = given.later(100 * DAY);
-    assert.deepEqual(await operations.countPrunable(90 * DAY, null, now), { events: 4, deliveries: 8 });
-    assert.deepEqual(await operations.countPrunable(90 * DAY, 3, now), { events: 3, deliveries: 6 });
-    assert.deepEqual(await operations.countPrunable(90 * DAY, 0, now), { events: 0, deliveries: 0 });
-    assert.deepEqual(await operations.countPrunable(200 * DAY, null, now), { events: 3, deliveries: 6 });
-    assert.deepEqual(await operations.countPrunable(90 * DAY, null), { events: 2, deliveries: 4 });
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable(
+        { retentionMs: 90 * DAY, blockingReceivers: [] },
+        null,
+        now,
+      ),
+      {
+        events: 4,
+        deliveries: 8,
+      },
+    );
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable({ retentionMs: 90 * DAY, blockingReceivers: [] }, 3, now),
+      {
+        events: 3,
+        deliveries: 6,
+      },
+    );
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable({ retentionMs: 90 * DAY, blockingReceivers: [] }, 0, now),
+      {
+        events: 0,
+        deliveries: 0,
+      },
+    );
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable(
+        { retentionMs: 200 * DAY, blockingReceivers: [] },
+        null,
+        now,
+      ),
+      {
+        events: 3,
+        deliveries: 6,
+      },
+    );
+    assert.deepEqual(
+      await given.storage.queries(pruneQueries).countPrunable({ retentionMs: 90 * DAY, blockingReceivers: [] }, null),
+      {
+        events: 2,
+        deliveries: 4,
+      },
+    );
     assert.equal(await given.count("events"), 6);
   },
 

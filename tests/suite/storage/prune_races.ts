@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
-import type { PruneRule } from "../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import type { NewEvent } from "../../../src/storage/contract/records.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { batches, DAY, ofArm, request } from "./prune.ts";
 import { wanted } from "./reopen.ts";
 import { dead, range, succeeded } from "./samples.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
 
 const keys = ["a", "b", "c"];
 const arms: readonly PruneRule[] = ["succeeded", "settled", "own", "ordinary"];
@@ -55,7 +58,7 @@ export const pruneRaceCases: Cases = {
       const rest = await prunedBy(given, given.storage, "ordinary", 5_000);
       assert.equal(counts.reduce((sum, count) => sum + count, rest), 40);
       assert.deepEqual([await given.count("events"), (await given.rows()).length], [0, 0]);
-      const { successes } = await given.storage.operations.lastSuccesses(keys, given.now);
+      const { successes } = await given.storage.queries(successQueries).lastSuccesses(keys, given.now);
       assert.deepEqual(
         successes.map(({ receiverKey, succeededAt }) => [receiverKey, succeededAt]).toSorted(),
         [["a", given.now], ["b", given.now]],
@@ -72,8 +75,8 @@ export const pruneRaceCases: Cases = {
         const replays = events.map((event) => wanted(event, ...keys.map((receiverKey) => ({ receiverKey }))));
         const [, ...replayed] = await Promise.all([
           prunedBy(given, given.storage, rule, maxRows),
-          given.second.reopen(replays.slice(0, 6), given.now),
-          ...replays.slice(6).map((one) => given.second.reopen([one], given.now)),
+          given.second.queries(replayQueries).reopen(replays.slice(0, 6), given.now),
+          ...replays.slice(6).map((one) => given.second.queries(replayQueries).reopen([one], given.now)),
         ]);
         await noneLost(given);
         const rows = await given.rows();
@@ -90,7 +93,7 @@ export const pruneRaceCases: Cases = {
   "keeps an event while its last delivery is being settled": async (given) => {
     const event = await given.fire({ ...ofArm.settled, receivers: ["a"] });
     const opened = await given.acknowledge(await given.claimOne({ receivers: ["a"] }));
-    const running = given.second.operations.prune(request("settled"), given.later(100 * DAY));
+    const running = given.second.queries(pruneQueries).prune(request("settled"), given.later(100 * DAY));
     assert.equal((await running).events, 0);
     assert.equal(await opened.finish(succeeded), "applied");
     assert.equal((await given.storage.findEvents({ ids: [event.id] })).length, 1);

@@ -3,6 +3,8 @@ import type { NewDelivery, NewEvent, Reopened, Reopening } from "../../../src/st
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { aDelivery, anEvent, dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 /** Builds a `reopen` request, with field overrides for each delivery. */
 export function wanted(event: NewEvent, ...newDeliveries: Partial<NewDelivery>[]): Reopening {
@@ -11,7 +13,7 @@ export function wanted(event: NewEvent, ...newDeliveries: Partial<NewDelivery>[]
 }
 
 function reopen(given: Given, ...events: Reopening[]): Promise<Reopened> {
-  return given.storage.reopen(events, given.later(60_000));
+  return given.storage.queries(replayQueries).reopen(events, given.later(60_000));
 }
 
 /** Settles these receivers' deliveries. */
@@ -27,7 +29,11 @@ const ends: Readonly<Record<string, (given: Given) => Promise<void>>> = {
   orphaned: (given) => end(given, orphaned),
   cancelled: async (given) => {
     await given.claimOne({ leaseMs: 1 });
-    const [id] = await given.storage.operations.cancel([(await given.row()).id], "no longer", given.later(1));
+    const [id] = await given.storage.queries(cancellationQueries).cancel(
+      [(await given.row()).id],
+      "no longer",
+      given.later(1),
+    );
     assert.ok(id);
   },
 };
@@ -289,7 +295,7 @@ export const reopenCases: Cases = {
       const { status, attempts, lastError, completedAt } = await given.row(id);
       assert.deepEqual([attempts, completedAt], [1, now]);
       assert.equal(lastError, status === "dead" ? "Error: the second" : null);
-      const done = await given.storage.reopen([wanted(event)], given.later(60_000 * (n + 1)));
+      const done = await given.storage.queries(replayQueries).reopen([wanted(event)], given.later(60_000 * (n + 1)));
       assert.deepEqual(done, { reopened: 1, added: 0 });
       assert.equal((await given.row()).id, id);
     }
@@ -300,7 +306,7 @@ export const reopenCases: Cases = {
       const event = await given.fire();
       const before = await given.claimOne();
       await given.settled(before, settlement);
-      assert.equal((await given.storage.reopen([wanted(event)], given.now)).reopened, 1);
+      assert.equal((await given.storage.queries(replayQueries).reopen([wanted(event)], given.now)).reopened, 1);
       const unclaimed = await given.row();
       assert.equal(await given.settle(before, succeeded), "lost");
       assert.deepEqual(await given.row(), unclaimed);
@@ -339,7 +345,7 @@ export const reopenCases: Cases = {
   "uses the database clock by default": async (given) => {
     const event = await given.fire();
     await end(given, dead());
-    await given.storage.reopen([wanted(event, {}, { receiverKey: "b" })]);
+    await given.storage.queries(replayQueries).reopen([wanted(event, {}, { receiverKey: "b" })]);
     for (const { availableAt, owedSince } of await given.rows()) {
       assert.equal(availableAt, owedSince);
       given.assertNow(availableAt);

@@ -5,12 +5,13 @@ import { takeTime } from "../../support/wait_for.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
 import { dead, range, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 const keys = ["a", "b", "c"];
 
 function replay(by: Backend, given: Given, events: readonly NewEvent[]): Promise<Reopened> {
   const reopenings = events.map((event) => wanted(event, ...keys.map((receiverKey) => ({ receiverKey }))));
-  return by.reopen(reopenings, given.now);
+  return by.queries(replayQueries).reopen(reopenings, given.now);
 }
 
 function sum(done: readonly Reopened[]): Reopened {

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { dead, orphaned, range, retryIn, succeeded } from "./samples.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
 
 function requeue(given: Given, ids: readonly string[]): Promise<number> {
-  return given.storage.operations.requeue(ids, given.later(60_000));
+  return given.storage.queries(requeueQueries).requeue(ids, given.later(60_000));
 }
 
 /** Fires and ends one delivery; returns its id. */
@@ -52,7 +54,7 @@ export const requeueCases: Cases = {
     await given.fire({ receivers: ["b"] });
     await given.fire({ receivers: ["c"] });
     const [pending, cancelled] = (await given.rows()).slice(-2);
-    await given.storage.operations.cancel([cancelled!.id], "no longer", given.now);
+    await given.storage.queries(cancellationQueries).cancel([cancelled!.id], "no longer", given.now);
     await given.fire({ receivers: ["d"] });
     await given.claimOne({ receivers: ["d"] });
     const before = await given.rows();
@@ -74,7 +76,7 @@ export const requeueCases: Cases = {
     await given.fire();
     const first = await given.claimOne();
     await given.settled(first, dead());
-    await given.storage.operations.requeue([first.fence.id], given.now);
+    await given.storage.queries(requeueQueries).requeue([first.fence.id], given.now);
     assert.equal(await given.settle(first, succeeded), "lost");
     const second = await given.claimOne();
     assert.ok(second.fence.claimedAt > first.fence.claimedAt);
@@ -91,7 +93,7 @@ export const requeueCases: Cases = {
 
   "uses the database clock by default": async (given) => {
     const id = await ended(given);
-    assert.equal(await given.storage.operations.requeue([id]), 1);
+    assert.equal(await given.storage.queries(requeueQueries).requeue([id]), 1);
     const { availableAt, owedSince } = await given.row();
     assert.equal(availableAt, owedSince);
     given.assertNow(availableAt);

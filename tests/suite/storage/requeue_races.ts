@@ -5,6 +5,9 @@ import { takeTime } from "../../support/wait_for.ts";
 import { all, type Cases, type Given } from "./given.ts";
 import { wanted } from "./reopen.ts";
 import { dead, range, succeeded } from "./samples.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { deliveryPageQueries } from "../../../src/storage/sql/queries/delivery_pages.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 /** Fires that many events and ends their deliveries; gives the ids of both. */
 async function died(given: Given, count: number): Promise<{ events: NewEvent[]; ids: string[] }> {
@@ -15,13 +18,13 @@ async function died(given: Given, count: number): Promise<{ events: NewEvent[]; 
 }
 
 function requeue(by: Backend, given: Given, ids: readonly string[]): Promise<number> {
-  return by.operations.requeue(ids, given.now);
+  return by.queries(requeueQueries).requeue(ids, given.now);
 }
 
 export const requeueRaceCases: Cases = {
   "keeps a claim made between the read and the write": async (given) => {
     const { ids } = await died(given, 1);
-    const looked = await given.storage.operations.ended({ status: "dead", limit: 10 });
+    const looked = await given.storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 10 });
     // A concurrent requeue wins, and a worker claims the row.
     await requeue(given.second, given, ids);
     const held = await given.claimOne({ worker: "thief" });
@@ -64,7 +67,7 @@ export const requeueRaceCases: Cases = {
       const reopenings = events.map((event) => wanted(event));
       const [first, replayed, second] = await Promise.all([
         requeue(given.storage, given, ids.toReversed()),
-        given.second.reopen(reopenings.toReversed(), given.now),
+        given.second.queries(replayQueries).reopen(reopenings.toReversed(), given.now),
         requeue(given.second, given, ids),
       ]);
       assert.equal(first + replayed.reopened + second, 40);

@@ -5,6 +5,10 @@ import type { Fence, Settlement } from "../../../src/storage/contract/settlement
 import { type Move, MOVES, OWED, SETTLED, type Status } from "../../../src/storage/contract/states.ts";
 import type { Cases, Given } from "./given.ts";
 import { aDelivery, anEvent, dead, deferredFor, notYet, orphaned, released, retryIn, succeeded } from "./samples.ts";
+import { cancellationQueries } from "../../../src/storage/sql/queries/cancellation.ts";
+import { requeueQueries } from "../../../src/operations/requeue/queries.ts";
+import { orphanQueries } from "../../../src/delivery/orphan_queries.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 type From = Move["from"];
 
@@ -46,7 +50,7 @@ const arrange: Readonly<Record<From, (given: Given, afterFailure: boolean) => Pr
   cancelled: async (given) => {
     const event = await given.fire({ dedupeKey: "once" });
     const { id } = await given.row();
-    await given.storage.operations.cancel([id], "no longer", given.now);
+    await given.storage.queries(cancellationQueries).cancel([id], "no longer", given.now);
     return { event, fence: { id, claimedBy: "worker-a", claimedAt: given.now } };
   },
 };
@@ -80,20 +84,21 @@ const act: Readonly<Record<string, Act>> = {
   "hand back (has failed before)": settling(released),
   "take (by a task)": (given, { fence }) =>
     given.storage.take({ fence, worker: "worker-b", leaseMs: 60_000, now: given.now }),
-  cancel: (given, { fence }) => given.storage.operations.cancel([fence.id], "no longer", given.now),
+  cancel: (given, { fence }) => given.storage.queries(cancellationQueries).cancel([fence.id], "no longer", given.now),
   "cancel (lease lapsed)": (given, { fence }) =>
-    given.storage.operations.cancel([fence.id], "no longer", given.later(1_000)),
+    given.storage.queries(cancellationQueries).cancel([fence.id], "no longer", given.later(1_000)),
   "cancel (no success follows)": async (given, subject) => {
     await act.cancel!(given, subject);
     await settling(retryIn(1_000))(given, subject);
   },
-  dismiss: (given, { fence }) => backendOf(given.storage).operations.dismiss([fence.id], "gone", given.now),
-  requeue: (given, { fence }) => given.storage.operations.requeue([fence.id], given.now),
+  dismiss: (given, { fence }) =>
+    backendOf(given.storage).queries(requeueQueries).dismiss([fence.id], "gone", given.now),
+  requeue: (given, { fence }) => given.storage.queries(requeueQueries).requeue([fence.id], given.now),
   "receiver listed again": (given, { fence }) =>
-    backendOf(given.storage).operations.reopenOrphans([fence.id], given.now),
+    backendOf(given.storage).queries(orphanQueries).reopen([fence.id], given.now),
   "replay": (given, { event }) => {
     const deliveries = [aDelivery(event, { receiverKey: key })];
-    return given.storage.reopen([{ eventId: event.id, deliveries }], given.now);
+    return given.storage.queries(replayQueries).reopen([{ eventId: event.id, deliveries }], given.now);
   },
 };
 

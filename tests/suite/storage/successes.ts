@@ -4,11 +4,13 @@ import { all, type Cases, type Given } from "./given.ts";
 import { batches, ended, pruned } from "./prune.ts";
 import { wanted } from "./reopen.ts";
 import { dead, hostileTexts, range, retryIn, succeeded } from "./samples.ts";
+import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
 
 const MINUTE = 60_000;
 
 async function last(given: Given, ...keys: string[]): Promise<Record<string, Instant>> {
-  const { successes } = await given.storage.operations.lastSuccesses(keys, given.now);
+  const { successes } = await given.storage.queries(successQueries).lastSuccesses(keys, given.now);
   return Object.fromEntries(successes.map(({ receiverKey, succeededAt }) => [receiverKey, succeededAt]));
 }
 
@@ -37,16 +39,18 @@ export const successCases: Cases = {
   },
 
   "uses the given time or the database clock": async (given) => {
-    const { operations } = given.storage;
-    assert.equal((await operations.lastSuccesses(["a"], given.now)).now, given.now);
-    assert.equal((await operations.lastSuccesses([], given.now)).now, given.now);
-    const { now } = await operations.lastSuccesses(["a"]);
+    assert.equal((await given.storage.queries(successQueries).lastSuccesses(["a"], given.now)).now, given.now);
+    assert.equal((await given.storage.queries(successQueries).lastSuccesses([], given.now)).now, given.now);
+    const { now } = await given.storage.queries(successQueries).lastSuccesses(["a"]);
     given.assertNow(now);
   },
 
   "survive a replay": async (given) => {
     const event = await ended(given, "ordinary", succeeded);
-    await given.storage.reopen([wanted(event, { receiverKey: "stock.reserve" })], given.later(5_000));
+    await given.storage.queries(replayQueries).reopen(
+      [wanted(event, { receiverKey: "stock.reserve" })],
+      given.later(5_000),
+    );
     assert.deepEqual(await last(given, "stock.reserve"), { "stock.reserve": given.now });
   },
 
@@ -75,13 +79,12 @@ export const successCases: Cases = {
   },
 
   "checkpointing never changes the result": async (given) => {
-    const { operations } = given.storage;
     const at = (minutes: number) => given.later(minutes * MINUTE);
     const minutes = [0, 1, 4, 9, 10, 11, 19, 20, 21, 30, 61, 62];
     for (const n of minutes) {
       await success(given, `r${n}`, at(n));
       await success(given, "all", at(n));
-      await operations.rememberSuccesses(at(n));
+      await given.storage.queries(successQueries).rememberSuccesses(at(n));
       const expected = minutes.filter((m) => m <= n).map((m) => [`r${m}`, at(m)]);
       assert.deepEqual(await last(given, ...minutes.map((m) => `r${m}`), "all"), {
         ...Object.fromEntries(expected),
@@ -91,10 +94,9 @@ export const successCases: Cases = {
   },
 
   "include a success committed minutes after its timestamp": async (given) => {
-    const { operations } = given.storage;
-    await operations.rememberSuccesses(given.now);
+    await given.storage.queries(successQueries).rememberSuccesses(given.now);
     await success(given, "late", given.later(-4 * MINUTE));
-    await operations.rememberSuccesses(given.later(20 * MINUTE));
+    await given.storage.queries(successQueries).rememberSuccesses(given.later(20 * MINUTE));
     assert.deepEqual(await last(given, "late"), { late: given.later(-4 * MINUTE) });
   },
 
@@ -105,10 +107,10 @@ export const successCases: Cases = {
       for (const deleteWhen of ["succeeded", null] as const) await given.fire({ receivers: keys, deleteWhen });
       await given.storage.settle(all(await given.claim({ receivers: keys }), succeeded), at);
       await Promise.all([
-        given.storage.operations.rememberSuccesses(at),
-        given.second.operations.rememberSuccesses(at),
+        given.storage.queries(successQueries).rememberSuccesses(at),
+        given.second.queries(successQueries).rememberSuccesses(at),
         batches(given, "succeeded", { maxRows: 7 }),
-        given.second.operations.rememberSuccesses(at),
+        given.second.queries(successQueries).rememberSuccesses(at),
       ]);
       assert.deepEqual(await last(given, ...keys), Object.fromEntries(keys.map((key) => [key, at])));
     }
@@ -118,7 +120,8 @@ export const successCases: Cases = {
     const keys = Object.values(hostileTexts).filter((text) => text.length <= 255);
     await given.fire({ receivers: keys });
     await given.storage.settle(all(await given.claim({ receivers: keys }), succeeded), given.now);
-    const found = async () => (await given.storage.operations.lastSuccesses(keys, given.now)).successes.length;
+    const found = async () =>
+      (await given.storage.queries(successQueries).lastSuccesses(keys, given.now)).successes.length;
     assert.equal(await found(), keys.length);
     assert.equal(await pruned(given, "ordinary"), 1);
     assert.equal(await found(), keys.length);

@@ -4,6 +4,8 @@ import { orderKeyOf, targetKey } from "../../../src/storage/contract/keys.ts";
 import type { ClaimedTargets, ClaimTargetsRequest, TargetQuota } from "../../../src/storage/contract/targets.ts";
 import type { Cases, Given } from "./given.ts";
 import { range, released, succeeded } from "./samples.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
+import { pauseQueries } from "../../../src/storage/sql/queries/pauses.ts";
 
 const key = "stock.reserve";
 const unordered = { key, isOrdered: false, blocksOnDead: false };
@@ -104,7 +106,7 @@ export const targetCases: Cases = {
   },
 
   "writes limit records by their versions, and prunes only idle ones": async (given) => {
-    const { limits, targets } = given.storage;
+    const { limits } = given.storage;
     const record = (receiverKey: string, more: Partial<LimitRecord> = {}): LimitRecord => ({
       receiverKey,
       version: 0,
@@ -120,36 +122,46 @@ export const targetCases: Cases = {
     assert.deepEqual(await write(record("idle"), record("rate", { expiresAtMs })), ["rate"]);
     const [stale] = await limits!.read(["idle"]);
     assert.deepEqual([await write(stale!), await write(stale!)], [["idle"], []]);
-    assert.equal(await targets!.prune(given.now), 1);
+    assert.equal(await given.storage.queries(pruneQueries).pruneTargets(given.now), 1);
     assert.deepEqual([await write(record("idle")), await write(stale!)], [["idle"], []]);
     await given.settled(held, succeeded);
-    assert.equal(await targets!.prune(given.later(500)), 3);
+    assert.equal(await given.storage.queries(pruneQueries).pruneTargets(given.later(500)), 3);
     assert.equal((await limits!.read([key]))[0]!.version, 1);
   },
 
   "keeps a limit record whose holder's lease has lapsed": async (given) => {
-    const { limits, targets } = given.storage;
+    const { limits } = given.storage;
     const { fence } = await given.held({ leaseMs: 1_000 });
     await limits!.compareAndSetAll!([{ receiverKey: "held", version: 0, holders: [fence.id], starts: [] }]);
     const afterLease = given.later(5_000);
-    assert.equal(await targets!.prune(afterLease), 0);
+    assert.equal(await given.storage.queries(pruneQueries).pruneTargets(afterLease), 0);
     const [usage] = await limits!.read(["held"], afterLease);
     assert.deepEqual([usage!.holders, usage!.lapsed], [[fence.id], [fence.id]]);
   },
 
   "prunes an ended pause once no owed row has waited through it": async (given) => {
-    const { pauses, targets } = given.storage;
     const sinceMs = Number(given.now / 1000n);
     const common = { version: 0, receivers: [], reason: null, actor: null, sinceMs, isResumed: false, earlier: [] };
     await fire(given, "owed:1");
     await given.fire({ target: "ended", at: given.later(50) });
-    await pauses!.compareAndSet({ ...common, scope: "lane", name: "mail", untilMs: sinceMs });
+    await given.storage.queries(pauseQueries).compareAndSet({
+      ...common,
+      scope: "lane",
+      name: "mail",
+      untilMs: sinceMs,
+    });
     for (const [name, untilMs] of [["owed", sinceMs + 10], ["ended", sinceMs + 10], ["active", null]] as const) {
       const target = { receiverKey: key, name };
-      await pauses!.compareAndSet({ ...common, scope: "receiver", name: targetKey(key, name), target, untilMs });
+      await given.storage.queries(pauseQueries).compareAndSet({
+        ...common,
+        scope: "receiver",
+        name: targetKey(key, name),
+        target,
+        untilMs,
+      });
     }
-    assert.equal(await targets!.prune(given.later(100)), 1);
-    const { records } = await pauses!.read();
+    assert.equal(await given.storage.queries(pruneQueries).pruneTargets(given.later(100)), 1);
+    const { records } = await given.storage.queries(pauseQueries).read();
     assert.deepEqual(records.map(({ target, name }) => target?.name ?? name).sort(), ["active", "mail", "owed"]);
   },
 };

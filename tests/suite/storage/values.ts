@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { uuidv7 } from "../../../src/util/uuid.ts";
 import { type Cases, type Given, idsOf } from "./given.ts";
 import { aDelivery, after, anEvent, dead, hostileTexts, randomText, released, retryIn, succeeded } from "./samples.ts";
+import { replayQueries } from "../../../src/operations/replay/queries.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** One case for each hostile text. */
 function forEachText(what: string, run: (given: Given, text: string) => Promise<void>): Cases {
@@ -34,7 +36,10 @@ export const valueCases: Cases = {
       assert.equal((await given.row(`${id + 2n}`)).status, "succeeded");
       assert.equal(await given.settle(claimed[2]!, succeeded), "already");
       const reopening = { eventId: claimed[2]!.event.id, deliveries: [aDelivery(claimed[2]!.event)] };
-      assert.deepEqual(await given.storage.reopen([reopening], given.now), { reopened: 1, added: 0 });
+      assert.deepEqual(await given.storage.queries(replayQueries).reopen([reopening], given.now), {
+        reopened: 1,
+        added: 0,
+      });
       const [again] = await given.storage.claimOnly({ ...request, only: { deliveryIds: [`${id + 2n}`] } });
       const taken = await given.storage.take({ ...request, fence: again!.fence, leaseMs: 60_000 });
       assert.equal(taken?.fence.id, `${id + 2n}`);
@@ -132,7 +137,8 @@ export const valueCases: Cases = {
     const claimed = await given.claim({ receivers: keys });
     assert.deepEqual(claimed.map((each) => each.receiverKey).toSorted(), keys.toSorted());
     assert.deepEqual(
-      (await given.storage.health(given.now)).receivers.map(({ receiverKey }) => receiverKey).toSorted(),
+      (await given.storage.queries(monitorQueries).health(given.now)).receivers.map(({ receiverKey }) => receiverKey)
+        .toSorted(),
       keys.toSorted(),
     );
     await given.storage.announce({ app: "__proto__", release: "1", receivers: keys, now: given.now });
@@ -170,11 +176,17 @@ export const valueCases: Cases = {
     await given.settled(await given.claimOne(), succeeded);
     assert.equal((await given.row()).target, text);
     const reopening = { eventId: claimed.event.id, deliveries: [aDelivery(claimed.event, { target: text })] };
-    assert.deepEqual(await given.storage.reopen([reopening], given.now), { reopened: 1, added: 0 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen([reopening], given.now), {
+      reopened: 1,
+      added: 0,
+    });
     const again = await given.claimOne();
     assert.equal(again.target, text);
     await given.settled(again, dead(text));
-    assert.deepEqual(await given.storage.reopen([reopening], given.now), { reopened: 1, added: 0 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen([reopening], given.now), {
+      reopened: 1,
+      added: 0,
+    });
   }),
 
   ...forEachText("a receiver, a worker and an app", async (given, text) => {
@@ -195,7 +207,10 @@ export const valueCases: Cases = {
     await given.settled(taken!, succeeded);
     assert.equal((await given.storage.findDeliveries({ receiverKey: text })).length, 1);
     const reopening = { eventId: event.id, deliveries: [aDelivery(event, { receiverKey: text })] };
-    assert.deepEqual(await given.storage.reopen([reopening], given.now), { reopened: 1, added: 0 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen([reopening], given.now), {
+      reopened: 1,
+      added: 0,
+    });
   }),
 
   ...forEachText("a dedupe key", async (given, text) => {

@@ -1,6 +1,5 @@
-import { COUNTED_QUEUE_ROWS } from "../../sql/backlog.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
-import type { BacklogQueries } from "../../sql/backend_queries/relay.ts";
+import { type BacklogQueries, COUNTED_QUEUE_ROWS } from "../../sql/backend_queries/relay.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
@@ -11,7 +10,7 @@ import { isOwedTo } from "./fragments/queues.ts";
 import { runningAmong } from "./fragments/running.ts";
 
 /** Builds the queries that explain why deliveries wait. */
-export function backlogQueries(tables: MysqlTables): MysqlQueries<BacklogQueries> {
+export function backlogStatements(tables: MysqlTables): MysqlQueries<BacklogQueries> {
   const { deliveries } = tables;
   return {
     /**

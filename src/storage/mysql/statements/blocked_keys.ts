@@ -1,24 +1,22 @@
 /**
- * Finds and unblocks blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of
+ * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of
  * its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`. Until then its
  * generated column `order_phase` is `blocking`, and `queue_key` is the indexed copy of its `order_key`.
  *
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
-import { instant, integer, text } from "../../sql/columns.ts";
+import { integer, text } from "../../sql/columns.ts";
 import { TARGET_SUFFIX_LENGTH } from "../../sql/dialect.ts";
 import type { OperationQueries } from "../../sql/backend_queries/operations.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries } from "../session.ts";
-import { clock, escapedSql, raw, type SqlText } from "../escaped_sql.ts";
-import { listedDeliveries } from "./fragments/lists.ts";
-import { batchesOf, idsOf, updateRows } from "./fragments/rows.ts";
+import { escapedSql } from "../escaped_sql.ts";
 
 /** Builds the queries for blocked keys. */
-export function blockedKeyQueries(
+export function blockedKeyStatements(
   tables: MysqlTables,
-): MysqlQueries<Pick<OperationQueries, "blocked" | "blocking" | "unblock">> {
+): MysqlQueries<Pick<OperationQueries, "blocked">> {
   return {
     /**
      * Counts each receiver's keys on which an owed delivery waits behind a dead one, and names the first few. Locks
@@ -68,71 +66,5 @@ export function blockedKeyQueries(
         first: [...new Set(keys.slice(0, maxNamed).map(({ eventKey }) => eventKey))],
       }));
     },
-
-    /** Lists the dead deliveries that block a key, for any target. Locks nothing. */
-    blocking: (session, { receiverKey, eventKey }) =>
-      select(session, {
-        sql: (columns) =>
-          escapedSql`
-          select ${columns}
-          from ${tables.deliveries} delivery force index (ordered)
-          where ${blocksKey("delivery", receiverKey, eventKey)}`,
-        columns: { id: text("delivery.id"), completedAt: instant("delivery.completed_at") },
-      }),
-
-    /**
-     * Stops a key's dead deliveries, or only the listed ones, from blocking it. Waits for their locks in id order,
-     * since only brief transactions lock dead rows.
-     */
-    unblock: (session, { receiverKey, eventKey, now, deliveryIds }) =>
-      session.atomically(async (tx) => {
-        const found = await select(tx, {
-          sql: (columns) =>
-            escapedSql`
-            select ${columns}
-            from ${tables.deliveries} delivery force index (ordered)
-            where ${blocksKey("delivery", receiverKey, eventKey)}
-            order by delivery.id`,
-          columns: { id: text("delivery.id") },
-        });
-        const onlyIds = deliveryIds && new Set(deliveryIds.map(BigInt));
-        const wantedIds = idsOf(found).filter((id) => onlyIds?.has(BigInt(id)) ?? true);
-        const locked = await select(tx, {
-          sql: (columns) =>
-            escapedSql`
-            select ${columns}
-            from ${listedDeliveries(tables, "delivery", wantedIds)}
-            where delivery.order_phase = 'blocking'
-            for update of delivery`,
-          columns: { id: text("delivery.id") },
-        });
-        for (const ids of batchesOf(idsOf(locked))) {
-          await updateRows(tx, {
-            table: tables.deliveries,
-            alias: "delivery",
-            ids,
-            set: escapedSql`delivery.passed_at = ${clock(now)}`,
-          });
-        }
-        return locked;
-      }),
   };
-}
-
-/**
- * Whether a delivery blocks this event key, whatever its target. The index range holds all keys that continue with `#`,
- * since `$` is the next character. The last condition rules out other event keys in that range.
- */
-function blocksKey(alias: string, receiverKey: string, eventKey: string): SqlText {
-  const delivery = raw(alias);
-  // The separators are passed as values. Plain literals would have the connection's collation, which conflicts with the
-  // key's.
-  const separator = escapedSql`if(${delivery}.target_digest = '', ${""}, ${"#"})`;
-  return escapedSql`${delivery}.order_phase = 'blocking'
-    and ${delivery}.receiver_key = ${receiverKey}
-    and (
-      ${delivery}.queue_key = ${eventKey}
-      or ${delivery}.queue_key > ${eventKey + "#"} and ${delivery}.queue_key < ${eventKey + "$"}
-    )
-    and ${delivery}.order_key = concat(${eventKey}, ${separator}, ${delivery}.target_digest)`;
 }

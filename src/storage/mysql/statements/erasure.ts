@@ -5,11 +5,9 @@
  * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
  * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `contract/erased.ts`.
  */
-import type { MessageReference } from "../../contract/erasure.ts";
 import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../contract/erased.ts";
 import { countIf, instant, integer, text } from "../../sql/columns.ts";
-import { ERASURE_ROWS } from "../../sql/erasure.ts";
-import type { PersonalDataQueries } from "../../sql/backend_queries/erasure.ts";
+import { ERASURE_ROWS, type MessageReference, type PersonalDataQueries } from "../../sql/backend_queries/erasure.ts";
 import type { List, Now } from "../../sql/backend_queries/query.ts";
 import { deleteDedupeKeys, lockEventsAndKeys } from "../event_locks.ts";
 import type { MysqlTables } from "../identifiers.ts";
@@ -26,12 +24,12 @@ const LOCK_TRIES = 5;
 type QueryGroup<Name extends keyof PersonalDataQueries> = MysqlQueries<Pick<PersonalDataQueries, Name>>;
 
 /** Implements `PersonalDataQueries`. */
-export function erasureQueries(tables: MysqlTables): MysqlQueries<PersonalDataQueries> {
-  return { ...progressQueries(tables), ...eventQueries(tables), ...consumerQueries(tables) };
+export function erasureStatements(tables: MysqlTables): MysqlQueries<PersonalDataQueries> {
+  return { ...progressStatements(tables), ...eventStatements(tables), ...consumerStatements(tables) };
 }
 
 /** The queries that find what is left to erase. They lock nothing. */
-function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effectsOfErased" | "countErasure"> {
+function progressStatements(tables: MysqlTables): QueryGroup<"erasedEvents" | "effectsOfErased" | "countErasure"> {
   const { events, deliveries } = tables;
   return {
     /**
@@ -113,7 +111,7 @@ function progressQueries(tables: MysqlTables): QueryGroup<"erasedEvents" | "effe
 }
 
 /** The queries that erase events and their deliveries. */
-function eventQueries(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishErasure"> {
+function eventStatements(tables: MysqlTables): QueryGroup<"eraseEvents" | "finishErasure"> {
   const { events, deliveries } = tables;
   return {
     /**
@@ -234,7 +232,7 @@ async function markUnlessLocked(tx: MysqlSession, tables: MysqlTables, ids: List
 }
 
 /** The queries that erase what consumers have stored. They skip locked rows, which a handler's transaction may hold. */
-function consumerQueries({ inbox, deadMessages, ranks }: MysqlTables): QueryGroup<"eraseMessages" | "eraseRanks"> {
+function consumerStatements({ inbox, deadMessages, ranks }: MysqlTables): QueryGroup<"eraseMessages" | "eraseRanks"> {
   return {
     /**
      * Clears inbox rows, which stay to deduplicate. An owed or dead message is discarded, and its deduplication window
@@ -294,7 +292,7 @@ async function lockMessages(tx: MysqlSession, table: SqlText, messages: readonly
  * Assignments that cancel a delivery. An owed one also loses its `claimed_by`, so that a worker whose lease has expired
  * learns that it lost the claim when it settles. That assignment comes first, to see the old `completed_at`.
  */
-export function cancelWithReason(alias: string, reason: string, now: Now): SqlText {
+function cancelWithReason(alias: string, reason: string, now: Now): SqlText {
   const delivery = raw(alias);
   return escapedSql`${delivery}.claimed_by = if(${delivery}.completed_at is null, null, ${delivery}.claimed_by),
     ${delivery}.leased_until = null,

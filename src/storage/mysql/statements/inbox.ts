@@ -27,7 +27,7 @@ const STATEMENT_BYTES = 256 * 1024;
 const ONE_ROW = [{}];
 
 /** Implements `ConsumingQueries`. */
-export function inboxQueries(tables: MysqlTables): MysqlQueries<ConsumingQueries> {
+export function inboxStatements(tables: MysqlTables): MysqlQueries<ConsumingQueries> {
   return { ...arrivalQueries(tables), ...rankQueries(tables), ...retryQueries(tables) };
 }
 

@@ -29,7 +29,7 @@ interface RecordWrite extends LimitWrite {
 }
 
 /** Builds the queries for global limits. */
-export function limitQueries(tables: MysqlTables): MysqlQueries<LimitQueries> {
+export function limitStatements(tables: MysqlTables): MysqlQueries<LimitQueries> {
   return {
     /**
      * Reads each key's record, and then which of its holders are still claimed. The two reads need no common snapshot:

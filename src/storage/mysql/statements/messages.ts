@@ -21,7 +21,7 @@ interface DeadMessage {
 }
 
 /** Implements `InboxUpkeepQueries`. */
-export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQueries> {
+export function messageStatements(tables: MysqlTables): MysqlQueries<InboxUpkeepQueries> {
   const { inbox, deadMessages, consumersSeen } = tables;
 
   /** Locks the listed rows that are owed and meet the condition, changes them, and returns them. */
@@ -76,16 +76,6 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
         set: escapedSql`message.available_at = ${dueAt ?? clock(now)}`,
       }),
 
-    /** Lets the later messages of these messages' keys go ahead. A waiting message would never become due. */
-    unblockMessages: (session, { ids, waitsForKey, now }) =>
-      updateOwed(session, {
-        ids,
-        where: escapedSql`message.blocks_key
-          and message.available_at <> ${waitsForKey}
-          and ${hasNoLiveLease("message", clock(now))}`,
-        set: escapedSql`message.blocks_key = false`,
-      }),
-
     /** Deletes dead messages. Their inbox rows stay for a deduplication window from now. */
     discardMessages: (session, { ids, now }) =>
       session.atomically(async (tx) => {
@@ -98,18 +88,6 @@ export function messageQueries(tables: MysqlTables): MysqlQueries<InboxUpkeepQue
           where dead.id in (${integers(idsOf(discarded))}) and message.status = 'dead'`);
         await deleteIds(tx, deadMessages, idsOf(discarded));
         return discarded;
-      }),
-
-    /**
-     * Parks gaps for an immediate retry. Each is checked again under its lock, because a slow worker may have settled
-     * the message since it was listed.
-     */
-    reconcileMessages: (session, { ids, now }) =>
-      updateOwed(session, {
-        ids,
-        where: escapedSql`message.status = 'claimed' and ${hasNoLiveLease("message", clock(now))}`,
-        set: escapedSql`message.status = 'parked', message.available_at = ${clock(now)},
-          message.claimed_by = null, message.leased_until = null`,
       }),
 
     /**

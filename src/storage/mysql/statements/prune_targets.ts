@@ -1,7 +1,7 @@
 /**
  * Deletes the limit records and pauses of idle fan-out targets, which would otherwise pile up as targets come and go.
  */
-import type { PauseRecord } from "../../contract/pauses.ts";
+import type { PauseRecord } from "../../sql/queries/pauses.ts";
 import { targetDigest } from "../../contract/keys.ts";
 import { instant, integer, json, text } from "../../sql/columns.ts";
 import type { List, Now } from "../../sql/backend_queries/query.ts";
@@ -14,7 +14,7 @@ import { isOwedToTarget } from "./fragments/queues.ts";
 import { deleteRows } from "./fragments/rows.ts";
 import { holdersAmong, versionsOf } from "./limits.ts";
 
-/** Implements `StorageTargets.prune`. Returns how many rows it deleted. */
+/** Implements `LockingWrites.pruneTargets`. Returns how many rows it deleted. */
 export async function pruneTargets(session: MysqlSession, tables: MysqlTables, now: Now): Promise<number> {
   return await pruneLimits(session, tables, now) + await prunePauses(session, tables, now);
 }

@@ -14,7 +14,7 @@ import { keepsItsTime } from "../../contract/applications.ts";
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
 
 /** Selects events in firing order. They are sorted here, because the server would copy their payloads to sort them. */
-export async function selectInFiringOrder(
+async function selectInFiringOrder(
   session: MysqlSession,
   alias: string,
   query: (columns: SqlText) => SqlText,
@@ -26,7 +26,7 @@ export async function selectInFiringOrder(
 }
 
 /** Builds the queries over these tables. */
-export function outboxQueries(tables: MysqlTables): MysqlQueries<OutboxQueries> {
+export function outboxStatements(tables: MysqlTables): MysqlQueries<OutboxQueries> {
   const { events, deliveries, receivers: announcements } = tables;
 
   return {

@@ -7,7 +7,7 @@ import type { MysqlQueries } from "../session.ts";
 import { clock, escapedSql, micros } from "../escaped_sql.ts";
 
 /** Builds the queries for pauses and heartbeats. */
-export function relayQueries({ pauses, heartbeats }: MysqlTables): MysqlQueries<PauseQueries & HeartbeatQueries> {
+export function relayStatements({ pauses, heartbeats }: MysqlTables): MysqlQueries<PauseQueries & HeartbeatQueries> {
   return {
     /**
      * Writes a pause, unless another writer has changed its version. Waits for such a writer's row lock. If the update

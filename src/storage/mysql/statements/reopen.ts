@@ -11,7 +11,7 @@ import { select } from "../select.ts";
 import type { MysqlSession } from "../session.ts";
 import { DATABASE_CLOCK, escapedSql, micros, raw, type SqlValue } from "../escaped_sql.ts";
 import { isIntact } from "./fragments/events.ts";
-import { deliveriesOfEvents, listedDeliveries, listedEvents } from "./fragments/lists.ts";
+import { deliveriesOfEvents, listedEvents } from "./fragments/lists.ts";
 import { batchesOf, idsOf, writeRows } from "./fragments/rows.ts";
 import { rememberSuccesses } from "./successes.ts";
 
@@ -71,36 +71,6 @@ export async function countReopen(
   });
   const { settled, missing } = await classify(session, tables, wanted, new Set(idsOf(events)));
   return { reopened: settled.length, added: missing.length };
-}
-
-/** Makes dead deliveries owed and due now. Returns their number. */
-export function requeue(
-  session: MysqlSession,
-  tables: MysqlTables,
-  ids: readonly string[],
-  now: Instant | undefined,
-): Promise<number> {
-  const findDead = (tx: MysqlSession): Promise<{ id: string; eventId: string }[]> =>
-    select(tx, {
-      sql: (columns) =>
-        escapedSql`
-        select ${columns}
-        from ${listedDeliveries(tables, "delivery", ids)}
-        where delivery.status = 'dead'`,
-      columns: { id: text("delivery.id"), eventId: text("delivery.event_id") },
-    });
-
-  return session.atomically(async (tx) => {
-    const lockedEventIds = await lockEvents(tx, tables, eventIdsOf(await findDead(tx)));
-    if (lockedEventIds.size === 0) return 0;
-    // While this waited for the locks, some deliveries may have been reopened, and those of other events may have died.
-    const stillDead = (await findDead(tx)).filter(({ eventId }) => lockedEventIds.has(eventId));
-    const at = now ?? await readClock(tx);
-    const fields = { ...RESET_TO_PENDING, due_at: null, available_at: at, owed_since: at };
-    const requeued = stillDead.map(({ id }) => ({ id: BigInt(id), ...fields }));
-    for (const rows of batchesOf(requeued)) await writeRows(tx, { table: tables.deliveries, rows });
-    return requeued.length;
-  });
 }
 
 /**

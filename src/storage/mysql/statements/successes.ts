@@ -12,7 +12,7 @@ import { clock, escapedSql, type SqlText } from "../escaped_sql.ts";
 import { textList } from "./fragments/lists.ts";
 
 /** Builds the queries for last successes. */
-export function successQueries(
+export function successStatements(
   tables: MysqlTables,
 ): MysqlQueries<Pick<OperationQueries, "lastSuccesses" | "rememberSuccess">> {
   return {

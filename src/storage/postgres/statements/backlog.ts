@@ -1,4 +1,4 @@
-import { COUNTED_QUEUE_ROWS } from "../../sql/backlog.ts";
+import { COUNTED_QUEUE_ROWS } from "../../sql/backend_queries/relay.ts";
 import { integer, nullable, text } from "../../sql/columns.ts";
 import { isRunning } from "./fragments/leases.ts";
 import { candidateIdOf } from "./fragments/order_keys.ts";

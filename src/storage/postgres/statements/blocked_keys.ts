@@ -1,12 +1,10 @@
 /**
- * The statements that find and unblock blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the
+ * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the
  * later deliveries of its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`.
  *
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
-import { instant, integer, json, text } from "../../sql/columns.ts";
-import type { List } from "../../sql/backend_queries/query.ts";
-import { optional } from "../../sql/statement.ts";
+import { integer, json, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
@@ -62,52 +60,11 @@ export function blockedKeyStatements(owed: string) {
         first: json<string[]>(`to_json(blocked.event_keys[1:${maxNamed}])`),
       }),
     }),
-
-    /** Lists the dead deliveries that block a key, for any target. Uses `deliveries_blocking`, and locks nothing. */
-    blocking: statement({
-      name: "blocking",
-      parameters: { receiverKey: parameter.text, eventKey: parameter.text },
-      sql: ({ receiverKey, eventKey }, columns) => `
-        select ${columns}
-        from ${owed}.deliveries delivery
-        where delivery.receiver_key = ${receiverKey}
-          and ${isBlocking("delivery")}
-          and ${hasEventKey("delivery", eventKey)}`,
-      columns: { id: text("delivery.id"), completedAt: instant("delivery.completed_at") },
-    }),
-
-    /** Stops a key's dead deliveries, or only the listed ones, from blocking it. Waits for their locks. */
-    unblock: statement({
-      name: "unblock",
-      parameters: {
-        receiverKey: parameter.text,
-        eventKey: parameter.text,
-        now: parameter.clock,
-        deliveryIds: optional(parameter.json<List>()),
-      },
-      sql: ({ receiverKey, eventKey, now, deliveryIds }) => `
-        update ${owed}.deliveries delivery
-        set passed_at = ${now}
-        where delivery.receiver_key = ${receiverKey}
-          and ${isBlocking("delivery")}
-          and ${hasEventKey("delivery", eventKey)}
-          and (
-            ${deliveryIds} is null
-            or delivery.id in (select listed.id::bigint from json_array_elements_text(${deliveryIds}) listed(id))
-          )
-        returning 1`,
-    }),
   } satisfies SomeStatements;
 }
 
 function isBlocking(delivery: string): string {
   return `${delivery}.status = 'dead' and ${delivery}.passed_at is null`;
-}
-
-/** Whether a delivery is ordered by this event key, whatever its target. */
-function hasEventKey(delivery: string, eventKey: string): string {
-  return `${delivery}.order_key is not null
-    and ${delivery}.order_key = ${eventKey} || coalesce('#' || encode(${delivery}.target_digest, 'hex'), '')`;
 }
 
 /** A delivery's `order_key` without the suffix for its target. */

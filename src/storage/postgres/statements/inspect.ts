@@ -1,7 +1,7 @@
 /**
  * The statements with which `check` reads the state of the schema and of vacuum from the catalogue. They lock no rows.
  */
-import type { HeldSnapshot } from "../../contract/operations.ts";
+import type { HeldSnapshot } from "../../sql/backend_queries/reads.ts";
 import { flag, instant, integer, mapped, nullable, text } from "../../sql/columns.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";

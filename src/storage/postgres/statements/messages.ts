@@ -8,7 +8,7 @@ import { isNullWithoutIndex } from "./fragments/planner.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
-/** Builds the statements for dead messages, gaps, pruning and announcements. `owed` is the schema's quoted name. */
+/** Builds the statements for dead messages, pruning and announcements. `owed` is the schema's quoted name. */
 export function messageStatements(owed: string, file: LargeFile = null) {
   return {
     /**
@@ -74,22 +74,6 @@ export function messageStatements(owed: string, file: LargeFile = null) {
         returning 1`,
     }),
 
-    /** Lets the later messages of these messages' keys go ahead. A waiting message would never become due. */
-    unblockMessages: statement({
-      name: "unblock_messages",
-      plan: "each execution",
-      parameters: { ids: parameter.array("bigint"), waitsForKey: parameter.timestamp, now: parameter.clock },
-      sql: ({ ids, waitsForKey, now }) => `
-        update ${owed}.inbox message
-        set blocks_key = false
-        where message.id = any(${ids})
-          and message.blocks_key
-          and message.available_at <> ${waitsForKey}
-          and ${isNullWithoutIndex("message.completed_at")}
-          and ${hasNoLiveLease("message", now)}
-        returning 1`,
-    }),
-
     /** Deletes dead messages, waiting for their locks. Their inbox rows stay for a deduplication window from now. */
     discardMessages: statement({
       name: "discard_messages",
@@ -109,23 +93,6 @@ export function messageStatements(owed: string, file: LargeFile = null) {
             and message.status = 'dead'
         )
         select 1 from deleted`,
-    }),
-
-    /**
-     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again
-     * under the row's lock, because a slow worker may have settled the message since it was listed.
-     */
-    reconcileMessages: statement({
-      name: "reconcile_messages",
-      parameters: { ids: parameter.array("bigint"), now: parameter.clock },
-      sql: ({ ids, now }) => `
-        update ${owed}.inbox message
-        set status = 'parked', available_at = ${now}, claimed_by = null, leased_until = null
-        where message.id = any(${ids})
-          and ${isNullWithoutIndex("message.completed_at")}
-          and message.status = 'claimed'
-          and coalesce(message.leased_until, '-infinity') <= ${now}
-        returning 1`,
     }),
 
     /**

@@ -7,7 +7,6 @@ import { erasureStatements } from "./erasure.ts";
 import { fireStatements } from "./fire.ts";
 import { inboxStatements } from "./inbox.ts";
 import { accessStatements } from "./access.ts";
-import { lookupStatements } from "./lookups.ts";
 import { sequenceStatements } from "./sequences.ts";
 import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
@@ -21,12 +20,8 @@ import { backlogStatements } from "./backlog.ts";
 import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
 import { blockedKeyStatements } from "./blocked_keys.ts";
-import { cleanupStatements } from "./cleanup.ts";
-import { pruneStatements } from "./prune.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
-import { operationStatements } from "./operations.ts";
-import { orphanStatements } from "./orphans.ts";
 import { settleStatements } from "./settle.ts";
 import { type PostgresQueries, prepared, statement } from "./statement.ts";
 import { successStatements } from "./successes.ts";
@@ -65,9 +60,7 @@ export function statementsOf(name: string) {
     ...acknowledgeStatements(owed),
     ...failureStatements(owed),
     ...reopenStatements(owed),
-    ...orphanStatements(owed),
     ...blockedKeyStatements(owed),
-    ...operationStatements(owed),
     ...cancellationStatements(owed),
     ...sampleStatements(owed),
     ...queryStatements(owed),
@@ -76,14 +69,20 @@ export function statementsOf(name: string) {
     ...strandedStatements(owed),
     ...inboxStatements(owed),
     ...messageStatements(owed),
-    ...lookupStatements(owed),
     ...inspectStatements(),
     ...accessStatements(owed),
     ...sequenceStatements(owed),
-    ...cleanupStatements(owed),
-    ...pruneStatements(owed),
     ...successStatements(owed),
     ...migrationStatements(owed),
+
+    /** Makes this transaction use plain index scans. Stale statistics after a bulk import would cause table scans. */
+    byIndexes: statement({
+      name: "by_indexes",
+      sql: () => `
+        select set_config('enable_seqscan', 'off', true),
+          set_config('enable_bitmapscan', 'off', true),
+          set_config('jit', 'off', true)`,
+    }),
 
     /**
      * Planner settings for the rest of the transaction. A read of `history` then uses its BRIN index, and groups rows

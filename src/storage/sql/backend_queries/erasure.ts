@@ -1,7 +1,6 @@
-import type { ErasureCounts, MessageReference } from "../../contract/erasure.ts";
 import type { List, Now, Query } from "./query.ts";
 
-/** The queries of `StorageErasure`. */
+/** The queries that clean up after erased and deleted events. */
 export interface ErasureQueries extends PersonalDataQueries, StrandedDeliveryQueries {}
 
 /** The queries that erase personal data. A `mark` is one of the `ERASURE_MARKS` in `contract/erased.ts`. */
@@ -29,28 +28,31 @@ export interface PersonalDataQueries {
   eraseRanks: Query<{ key: string; consumers: List }>;
 }
 
-/** A delivery's place in the indexes of ordered deliveries. */
-export interface OrderPosition {
-  readonly receiverKey: string;
-  readonly orderKey: string;
-  readonly id: string;
-}
-
-/**
- * The queries for stranded deliveries, whose event was deleted by hand. No index finds them, so a search examines a
- * page of `ERASURE_ROWS` deliveries at a time. Besides what it finds, it returns the row that `endsFullPage`, after
- * which the next page starts. Without such a row, the search has reached the end.
- */
+/** The queries for stranded deliveries, whose event was deleted by hand. */
 export interface StrandedDeliveryQueries {
-  /** Searches the ordered deliveries after a position that can hold up their key: those that are owed or dead. */
-  strandedInOrder: Query<OrderPosition, OrderPosition & { isStranded: boolean; endsFullPage: boolean }>;
-  /** Cancels those of the deliveries that are owed or dead and have no live lease. Returns a row for each. */
-  cancelStranded: Query<{ ids: List; now: Now }>;
-  /** Searches a range of event ids. For a deleted event, counts the deliveries that ended over `retentionMs` ago. */
-  strandedEvents: Query<
-    { above: string; below: string; retentionMs: number; now: Now },
-    { eventId: string; expiredDeliveries: number; endsFullPage: boolean }
-  >;
-  /** Deletes a batch of those deliveries, and returns a row for each. Saves their receivers' last successes first. */
+  /**
+   * Deletes a batch of these events' deliveries that ended over `retentionMs` ago, and returns a row for each. Saves
+   * their receivers' last successes first.
+   */
   pruneStranded: Query<{ eventIds: List; retentionMs: number; now: Now }>;
 }
+
+/** The most deliveries that one statement scans or changes. */
+export const ERASURE_ROWS = 2000;
+
+/** How much remains to be erased of a list of events. */
+export interface ErasureCounts {
+  /** Events that are not completely erased. */
+  readonly events: number;
+  /** The deliveries of those events, plus any unerased deliveries of listed events that were deleted by hand. */
+  readonly deliveries: number;
+  /** Deliveries that remain to be erased. */
+  readonly remaining: number;
+  /** Deliveries that erasure would cancel: dead ones, orphaned ones, and owed ones that are not running. */
+  readonly cancellable: number;
+  /** Deliveries under a live lease. */
+  readonly running: number;
+}
+
+/** Identifies a consumer's copy of a message. */
+export type MessageReference = readonly [consumer: string, messageId: string];

@@ -71,12 +71,8 @@ export interface InboxUpkeepQueries {
   replayMessages: Query<{ ids: List; waitsForKey: Instant; now: Now }>;
   /** Makes an owed row without a live lease due at `dueAt` or now, and returns it, if it is due at `availableAt`. */
   rescheduleMessage: Query<{ id: string; availableAt: Instant; dueAt: Instant | null; now: Now }>;
-  /** Clears `blocks_key` on the owed rows that neither wait nor have a live lease, and returns a row for each. */
-  unblockMessages: Query<{ ids: List; waitsForKey: Instant; now: Now }>;
   /** Deletes rows of `dead_messages`, and returns a row for each. Their inbox rows stay, as `discarded`. */
   discardMessages: Query<{ ids: List; now: Now }>;
-  /** Parks those of the inbox rows that are still gaps, and returns a row for each. */
-  reconcileMessages: Query<{ ids: List; now: Now }>;
   /** Deletes inbox rows that ended more than `windowMs` ago, except dead ones, and returns a row for each. */
   pruneMessages: Query<{ consumer: string; windowMs: number; limit: number; now: Now }>;
   /** Records that a consumer reads these versions of topics. */

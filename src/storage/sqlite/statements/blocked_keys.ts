@@ -1,12 +1,11 @@
 /**
- * The statements that find and unblock blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the
+ * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the
  * later deliveries of its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`.
  *
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */
-import { instant, integer, json, text } from "../../sql/columns.ts";
+import { integer, json, text } from "../../sql/columns.ts";
 import { TARGET_SUFFIX_LENGTH } from "../../sql/dialect.ts";
-import { optional } from "../../sql/statement.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
@@ -70,36 +69,6 @@ export function blockedKeyStatements(tables: Tables) {
         ),
       }),
     }),
-
-    /** Lists the dead deliveries that block a key, for any target. */
-    blocking: statement({
-      parameters: { receiverKey: parameter.text, eventKey: parameter.text },
-      sql: ({ receiverKey, eventKey }, columns) => `
-        select ${columns}
-        from ${tables.deliveries} delivery indexed by ${tables.blockingIndex}
-        where delivery.receiver_key = ${receiverKey}
-          and ${isBlocking("delivery")}
-          and ${hasEventKey("delivery", eventKey)}`,
-      columns: { id: text("delivery.id"), completedAt: instant("delivery.completed_at") },
-    }),
-
-    /** Stops a key's dead deliveries, or only the listed ones, from blocking it. Returns a row for each. */
-    unblock: statement({
-      parameters: {
-        receiverKey: parameter.text,
-        eventKey: parameter.text,
-        now: parameter.clock,
-        deliveryIds: optional(parameter.list),
-      },
-      sql: ({ receiverKey, eventKey, now, deliveryIds }) => `
-        update ${tables.deliveries} as delivery indexed by ${tables.blockingIndex}
-        set passed_at = ${now}
-        where delivery.receiver_key = ${receiverKey}
-          and ${isBlocking("delivery")}
-          and ${hasEventKey("delivery", eventKey)}
-          and (${deliveryIds} is null or delivery.id in (select value from json_each(${deliveryIds})))
-        returning 1`,
-    }),
   } satisfies SomeStatements;
 }
 
@@ -117,12 +86,6 @@ function firstDeadId(tables: Tables, key: string): string {
     order by dead.id
     limit 1
   )`;
-}
-
-/** Whether a delivery is ordered by this event key, whatever its target. */
-function hasEventKey(delivery: string, eventKey: string): string {
-  const targetSuffix = `iif(${delivery}.target = '', '', '#' || lower(hex(${delivery}.target_digest)))`;
-  return `${delivery}.order_key = ${eventKey} || ${targetSuffix}`;
 }
 
 /** A delivery's `order_key` without the suffix for its target. */

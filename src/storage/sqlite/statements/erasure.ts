@@ -5,13 +5,12 @@
  * deliveries that are running. So the event keeps its key and actor, by which a later run finds it again. Once nothing
  * remains, `finishErasure` clears those too. A mark is a negative `retention_seconds`; see `contract/erased.ts`.
  */
-import type { MessageReference } from "../../contract/erasure.ts";
+import { ERASURE_ROWS, type MessageReference } from "../../sql/backend_queries/erasure.ts";
 import { ERASED_PAYLOAD, ERASED_REASON, ERASED_SUFFIX, ERASED_TEXT, ERASURE_MARKS } from "../../contract/erased.ts";
 import { countIf, flag, integer, text } from "../../sql/columns.ts";
-import { ERASURE_ROWS } from "../../sql/erasure.ts";
 import { optional } from "../../sql/statement.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
-import { expiryOf } from "./fragments/retention.ts";
+import { expiryOf } from "./fragments/time.ts";
 import * as parameter from "./parameter.ts";
 import { shapeOf } from "./shapes.ts";
 import { type SomeStatements, statement } from "./statement.ts";
@@ -234,7 +233,7 @@ function consumerStatements({ inbox, deadMessages, ranks }: Tables) {
  * Assignments that cancel a delivery. An owed one also loses its `claimed_by`, so that a worker whose lease has expired
  * learns that it lost the claim when it settles. `reason` is constant text without quotes.
  */
-export function cancelWithReason(delivery: string, reason: string, now: string): string {
+function cancelWithReason(delivery: string, reason: string, now: string): string {
   return `status = 'cancelled',
     last_error = '${reason}',
     completed_at = coalesce(${delivery}.completed_at, ${now}),

@@ -14,7 +14,7 @@ const EXPIRY_PARAMETERS = {
   now: parameter.clock,
 };
 
-/** Builds the statements for dead messages, gaps, pruning and announcements. */
+/** Builds the statements for dead messages, pruning and announcements. */
 export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, consumersSeen }: Tables) {
   /**
    * Selects the ids of a consumer's oldest rows whose deduplication window has ended. Dead rows stay, or a redelivery
@@ -93,20 +93,6 @@ export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, co
         returning 1`,
     }),
 
-    /** Lets the later messages of these messages' keys go ahead. A waiting message would never become due. */
-    unblockMessages: statement({
-      parameters: { ids: parameter.ids, waitsForKey: parameter.timestamp, now: parameter.clock },
-      sql: ({ ids, waitsForKey, now }) => `
-        update ${inbox} as message not indexed
-        set blocks_key = false
-        where message.id in (select value from json_each(${ids}))
-          and message.blocks_key
-          and message.available_at <> ${waitsForKey}
-          and message.completed_at is null
-          and ${hasNoLiveLease("message", now)}
-        returning 1`,
-    }),
-
     /** Deletes dead messages. Their inbox rows stay for a deduplication window from now. */
     discardMessages: [
       statement({
@@ -129,23 +115,6 @@ export function messageStatements({ inbox, inboxCompletedIndex, deadMessages, co
           returning 1`,
       }),
     ],
-
-    /**
-     * Parks gaps for an immediate retry. A gap is a `claimed` message whose lease has expired. That is checked again,
-     * because a slow worker may have settled the message since it was listed. `not indexed` finds the rows by their
-     * ids.
-     */
-    reconcileMessages: statement({
-      parameters: { ids: parameter.list, now: parameter.clock },
-      sql: ({ ids, now }) => `
-        update ${inbox} not indexed
-        set status = 'parked', available_at = ${now}, claimed_by = null, leased_until = null
-        where id in (select value from json_each(${ids}))
-          and completed_at is null
-          and status = 'claimed'
-          and coalesce(leased_until, 0) <= ${now}
-        returning 1`,
-    }),
 
     /** Returns a row for each one that a prune would delete. It only reads, so an empty prune takes no write lock. */
     expiredMessages: statement({

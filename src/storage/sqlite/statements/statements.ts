@@ -14,7 +14,6 @@ import { failureStatements } from "./failures.ts";
 import { erasureStatements } from "./erasure.ts";
 import { fireStatements } from "./fire.ts";
 import { inboxStatements } from "./inbox.ts";
-import { lookupStatements } from "./lookups.ts";
 import { inspectStatements } from "./inspect.ts";
 import { limitStatements } from "./limits.ts";
 import { relayStatements } from "./relay.ts";
@@ -27,17 +26,14 @@ import { nextDueStatements } from "./next_due.ts";
 import { queryStatements } from "./queries.ts";
 import { messageStatements } from "./messages.ts";
 import { blockedKeyStatements } from "./blocked_keys.ts";
-import { cleanupStatements } from "./cleanup.ts";
-import { pruneStatements } from "./prune.ts";
 import { pruneTargetStatements } from "./prune_targets.ts";
 import { reopenStatements } from "./reopen.ts";
 import { sampleStatements } from "./samples.ts";
-import { operationStatements } from "./operations.ts";
-import { orphanStatements } from "./orphans.ts";
 import { settleStatements } from "./settle.ts";
-import type { SqliteQueries } from "./statement.ts";
+import { type SqliteQueries, statement } from "./statement.ts";
 import { successStatements } from "./successes.ts";
 import { cancellationStatements } from "./cancellation.ts";
+import { integer } from "../../sql/columns.ts";
 
 /** The statements for one table prefix. SQLite has no equivalent of NOTIFY. */
 export type Statements = Readonly<ReturnType<typeof statementsFor>>;
@@ -57,23 +53,21 @@ export function statementsFor(names: Names) {
     ...settleStatements(tables),
     ...failureStatements(tables),
     ...reopenStatements(tables),
-    ...orphanStatements(tables),
     ...blockedKeyStatements(tables),
-    ...operationStatements(tables),
     ...cancellationStatements(tables),
     ...sampleStatements(tables),
     ...queryStatements(tables),
     ...nextDueStatements(tables),
     ...erasureStatements(tables),
     ...strandedStatements(tables),
-    ...lookupStatements(tables),
     ...inspectStatements(),
-    ...cleanupStatements(tables),
-    ...pruneStatements(tables),
     ...successStatements(tables),
     ...inboxStatements(tables),
     ...messageStatements(tables),
     ...migrationStatements(names),
+
+    /** The number of rows that the previous write changed. */
+    changes: statement({ sql: (_, columns) => `select ${columns}`, columns: { count: integer("changes()") } }),
 
     /**
      * Takes the write lock and changes nothing. Fails if the schema is missing. It is plain text, for use in scripts.

@@ -8,6 +8,7 @@ import { range } from "../../../suite/storage/samples.ts";
 import { takeTime, waitFor, withinHangLimit } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { StoppedClock } from "../../../support/manual_time.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** Only timers release the lock, so a fire that blocked the event loop would time out instead. */
 async function fireBehind(holder: Transaction, storage: Backend): Promise<void> {
@@ -104,7 +105,7 @@ describe("libSQL: a busy database", () => {
     await using given = await GivenFile.migrated();
     const client = given.client({ concurrency: 1 });
     const storage = given.storage(client);
-    await storage.health();
+    await storage.queries(monitorQueries).health();
     const holder = await given.client().transaction("write");
     await assert.rejects(queueOf(client).unqueued.transaction("write"), { code: "SQLITE_BUSY" });
     await holder.commit();
@@ -162,7 +163,7 @@ describe("libSQL: a busy database", () => {
     using clock = new StoppedClock();
     await using given = await GivenFile.migrated();
     const { storage, advance } = retrying(given, clock);
-    await storage.health();
+    await storage.queries(monitorQueries).health();
     const holder = await given.client().transaction("write");
     const refused = range(3).map(() => assert.rejects(fire(storage), /it stayed locked for 10 s/));
     await advance(10_000);
@@ -176,10 +177,10 @@ describe("libSQL: a busy database", () => {
       await using given = await GivenFile.migrated();
       const client = place === "memory" ? createClient({ url: ":memory:" }) : given.client();
       const storage = given.storage(client);
-      await storage.health();
+      await storage.queries(monitorQueries).health();
       const theirs = await client.transaction("write");
       const waiting = [
-        storage.health(),
+        storage.queries(monitorQueries).health(),
         fire(storage),
         ...place === "memory" ? [] : [client.execute("create table t (a)")],
       ];

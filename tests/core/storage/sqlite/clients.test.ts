@@ -5,6 +5,7 @@ import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.
 import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { claim, count, fire, GivenFile } from "./given.ts";
 import { takeTime } from "../../../support/wait_for.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** A proxy that looks each method up when it is called, as instrumentation may. */
 function forwardingTo(client: Client): Client {
@@ -40,7 +41,7 @@ describe("libSQL: clients", () => {
       await storage.settle([{ fence: held!.fence, settlement: { kind: "released" } }]);
       seen.push(
         { ...row, claimedAt: null, claimedBy: null },
-        await storage.health(),
+        await storage.queries(monitorQueries).health(),
         await storage.nextDue(["stock.reserve"]),
       );
       await storage.close();
@@ -59,7 +60,7 @@ describe("libSQL: clients", () => {
     }));
     assert.equal(made.length, 0);
     await fire(storage);
-    await storage.health();
+    await storage.queries(monitorQueries).health();
     assert.equal(made.length, 1);
     await storage.close();
     assert.equal(made[0]!.closed, true);
@@ -83,7 +84,7 @@ describe("libSQL: clients", () => {
     const refusal = /Cannot use this as a libSQL client: expected what createClient\(\) returns/;
     assert.throws(() => libsqlStorage({} as never), refusal);
     assert.throws(() => libsqlStorage(undefined as never), /got undefined. If you passed db.\$client/);
-    await assert.rejects(backendOf(libsqlStorage((() => ({})) as never)).health(), refusal);
+    await assert.rejects(backendOf(libsqlStorage((() => ({})) as never)).queries(monitorQueries).health(), refusal);
   });
 
   const setups: Record<string, (connect: () => Client) => { own: Client; storage: Backend }> = {

@@ -8,6 +8,7 @@ import { startHrana } from "../../../support/hrana_server.ts";
 import { tcpProxy } from "../../../support/tcp_proxy.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 describe("libSQL: database errors", () => {
   it("reports a full database and loses nothing", async () => {
@@ -18,10 +19,10 @@ describe("libSQL: database errors", () => {
     const { rows } = await client.execute("pragma page_count");
     await client.execute(`pragma max_page_count = ${rows[0]!.page_count}`);
     await assert.rejects(fire(storage, 5_000), /Cannot write to the database: .* is full .*max_page_count/);
-    assert.equal((await storage.health()).owed, 1);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 1);
     await client.execute("pragma max_page_count = 100000");
     await fire(storage, 5_000);
-    assert.equal((await storage.health()).owed, 5_001);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 5_001);
   });
 
   it("no success is recorded for work that a statement rolled back on a server", async () => {
@@ -66,16 +67,16 @@ describe("libSQL: database errors", () => {
     const client = given.client({ concurrency: 1 });
     const storage = given.storage(client);
     await fire(storage);
-    assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: false }), []);
+    assert.deepEqual(await storage.missingPrivileges({ prunes: true, ordered: false }), []);
     await client.execute("pragma query_only = 1");
-    assert.deepEqual(await storage.operations.missingPrivileges({ prunes: true, ordered: false }), [{
+    assert.deepEqual(await storage.missingPrivileges({ prunes: true, ordered: false }), [{
       what: "write: the database is read-only",
       remedy: "Let this process write to the file and its directory",
       hides: false,
     }]);
     await assert.rejects(fire(storage), /Cannot write to the database: .* is read-only/);
     await assert.rejects(claim(storage), /read-only/);
-    assert.equal((await storage.health()).owed, 1);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 1);
     await client.execute("pragma query_only = 0");
     assert.equal((await claim(storage)).length, 1);
   });
@@ -84,7 +85,7 @@ describe("libSQL: database errors", () => {
     const storage = backendOf(libsqlStorage(() => createClient({ url: "file:/nowhere/at/all/shop.db" }), {
       address: "file:/nowhere/at/all/shop.db",
     }));
-    await assert.rejects(storage.health(), (error: Error) => {
+    await assert.rejects(storage.queries(monitorQueries).health(), (error: Error) => {
       assert.ok(error instanceof DatabaseUnreachable, String(error));
       assert.match(error.message, /\/nowhere\/at\/all\/shop\.db/);
       return true;
@@ -96,14 +97,14 @@ describe("libSQL: database errors", () => {
     await using given = new GivenFile();
     writeFileSync(given.file.path, "this is a shopping list, and it is long enough to be read as a header".repeat(20));
     const storage = backendOf(libsqlStorage(() => createClient({ url: given.file.url })));
-    await assert.rejects(storage.health(), /not a SQLite database/);
+    await assert.rejects(storage.queries(monitorQueries).health(), /not a SQLite database/);
     await storage.close();
   });
 
   it("asks for migrations if the schema is missing", async () => {
     await using given = new GivenFile();
     const storage = given.storage();
-    await assert.rejects(storage.health(), MigrationsMissing);
+    await assert.rejects(storage.queries(monitorQueries).health(), MigrationsMissing);
     await assert.rejects(fire(storage), (error: Error) => {
       assert.ok(error instanceof MigrationsMissing, String(error));
       assert.match(error.message, /migrations 1 "tables", 2 "ordered"(, \d+ "[^"]+")* are missing/);
@@ -120,7 +121,7 @@ describe("libSQL: database errors", () => {
     await storage.migrate();
     await fire(storage);
     await first[Symbol.asyncDispose]();
-    await assert.rejects(storage.health(), DatabaseUnreachable);
+    await assert.rejects(storage.queries(monitorQueries).health(), DatabaseUnreachable);
     await assert.rejects(fire(storage), DatabaseUnreachable);
     await using _ = await startHrana(given.file.path, Number(new URL(first.url).port));
     assert.equal((await claim(storage)).length, 1);
@@ -145,8 +146,8 @@ describe("libSQL: database errors", () => {
     const [one, other] = [given.storage(client), libsqlStorage(client, { prefix: "shop_" })];
     await other.migrate();
     await fire(one);
-    assert.equal((await backendOf(other).health()).owed, 0);
-    assert.equal((await one.health()).owed, 1);
+    assert.equal((await backendOf(other).queries(monitorQueries).health()).owed, 0);
+    assert.equal((await one.queries(monitorQueries).health()).owed, 1);
     await other.close();
   });
 
@@ -166,7 +167,7 @@ describe("libSQL: database errors", () => {
         );
         return true;
       });
-      assert.equal((await given.storage().health()).owed, 1);
+      assert.equal((await given.storage().queries(monitorQueries).health()).owed, 1);
       proxy.refuse();
       proxy.cut("end");
       await assert.rejects(

@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { libsqlPlansOf, type StorageCall } from "../../../support/sent_statements.ts";
 import { GivenFile } from "./given.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
+import { blockedKeyQueries } from "../../../../src/operations/requeue/blocked_key_queries.ts";
 
 const receivers = [{ key: "r", leaseMs: 60_000, blocksOnDead: true, keys: ["k5"] }];
 
@@ -28,8 +30,8 @@ describe("libSQL: plans of ordered claims", () => {
         },
         (storage) => storage.claimOnly({ worker: "w", receivers, ordered: receivers, only: { deliveryIds: ["1"] } }),
         (storage) => storage.nextDueInOrder(receivers),
-        ({ operations }) => operations.blocked(["r"], 10),
-        ({ operations }) => operations.unblock("r", "k"),
+        (storage) => storage.queries(monitorQueries).blocked(["r"], 10),
+        (storage) => storage.queries(blockedKeyQueries).unblock("r", "k"),
       ];
       for (const call of calls) {
         const steps = (await libsqlPlansOf(client, call)).flat();

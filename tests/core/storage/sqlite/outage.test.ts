@@ -11,6 +11,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { aDelivery, anEvent } from "../../../suite/storage/samples.ts";
 import { claim, fire, GivenFile } from "./given.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const Fired = event<{ n: number }>("outage.fired");
 
@@ -73,7 +74,9 @@ describe("libSQL: losing the database", () => {
     };
     await Promise.all([outbox.transaction((tx) => fireAll(tx, upTo(20).map((n) => Fired({ n: n + 20 })))), release()]);
     await waitFor(() => ran.length === fired, { what: "deliveries afterwards" });
-    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0, { what: "the records" });
+    await waitFor(async () => (await backendOf(outbox.storage).queries(monitorQueries).health()).owed === 0, {
+      what: "the records",
+    });
     stop.abort();
     assert.deepEqual(await relay, { succeeded: fired });
     assert.deepEqual([...ran].sort((a, b) => a - b), upTo(fired));
@@ -84,7 +87,7 @@ describe("libSQL: losing the database", () => {
   it("concurrent reads do not create an empty file in place of a moved one", async () => {
     await using given = await GivenFile.migrated();
     await using outbox = outboxOn(given, []);
-    await backendOf(outbox.storage).health();
+    await backendOf(outbox.storage).queries(monitorQueries).health();
     move(given.file.path, `${given.file.path}.away`);
     await Promise.all(
       upTo(5).map(() => assert.rejects(backendOf(outbox.storage).findEvents({}), /the file was moved or deleted/)),
@@ -101,14 +104,17 @@ describe("libSQL: losing the database", () => {
     const stop = new AbortController();
     const relay = runRelay(outbox, { signal: stop.signal });
     await outbox.transaction((tx) => fireAll(tx, [Fired({ n: 1 })]));
-    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0 && ran.length === 1, {
-      what: "a delivery",
-    });
+    await waitFor(
+      async () => (await backendOf(outbox.storage).queries(monitorQueries).health()).owed === 0 && ran.length === 1,
+      {
+        what: "a delivery",
+      },
+    );
     const { path } = given.file;
     move(path, `${path}.away`);
     const told = () => logs.lines("warning", "relay").filter((line) => line.includes("could not claim"));
     await waitFor(() => told().length > 0, { what: "the outage" });
-    await assert.rejects(backendOf(outbox.storage).health(), (error: Error) => {
+    await assert.rejects(backendOf(outbox.storage).queries(monitorQueries).health(), (error: Error) => {
       assert.ok(error instanceof DatabaseUnreachable);
       assert.match(error.message, /the file was moved or deleted; restore it, or put a migrated database there/);
       return true;
@@ -125,9 +131,12 @@ describe("libSQL: losing the database", () => {
     move(other.file.path, path);
     await waitFor(() => ran.length === 2, { what: "what the new file owes" });
     await outbox.transaction((tx) => fireAll(tx, [Fired({ n: 3 })]));
-    await waitFor(async () => (await backendOf(outbox.storage).health()).owed === 0 && ran.length === 3, {
-      what: "the next one",
-    });
+    await waitFor(
+      async () => (await backendOf(outbox.storage).queries(monitorQueries).health()).owed === 0 && ran.length === 3,
+      {
+        what: "the next one",
+      },
+    );
     stop.abort();
     await relay;
     assert.deepEqual(ran, [1, 2, 3]);
@@ -146,7 +155,7 @@ describe("libSQL: losing the database", () => {
     move(other.file.path, given.file.path);
     await takeTime(300);
     await fire(storage, 1);
-    assert.equal((await storage.health()).owed, 1);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 1);
     await storage.close();
   });
 
@@ -172,9 +181,9 @@ describe("libSQL: losing the database", () => {
       const theirs = backendOf(libsqlStorage(others));
       await fire(theirs, 2);
       await fire(storage, 1);
-      assert.equal((await storage.health()).owed, 3);
-      assert.equal((await given.storage().health()).owed, 3);
-      assert.equal((await theirs.health()).owed, 3);
+      assert.equal((await storage.queries(monitorQueries).health()).owed, 3);
+      assert.equal((await given.storage().queries(monitorQueries).health()).owed, 3);
+      assert.equal((await theirs.queries(monitorQueries).health()).owed, 3);
       others.close();
       await storage.close();
     });
@@ -189,7 +198,7 @@ describe("libSQL: losing the database", () => {
       remove(given.file.path);
     });
     await assert.rejects(work, /the file was moved or deleted/);
-    await assert.rejects(storage.health(), /the file was moved or deleted/);
+    await assert.rejects(storage.queries(monitorQueries).health(), /the file was moved or deleted/);
     await storage.close();
   });
 
@@ -253,6 +262,6 @@ describe("libSQL: losing the database", () => {
     await holder.commit();
     await Promise.all(waiting);
     for (const _ of upTo(100)) await fire(storage);
-    assert.equal((await storage.health()).owed, 120);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 120);
   });
 });

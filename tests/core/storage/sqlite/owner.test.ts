@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import { it } from "node:test";
 import { claim, fire, GivenFile } from "./given.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const NOBODY = 65534;
 
@@ -29,10 +30,10 @@ it("libSQL: another user's file is readable, and writes fail with the reason", a
   await fire(owner);
   await asStranger(dirname(given.file.path), async () => {
     const stranger = given.storage();
-    assert.equal((await stranger.health()).owed, 1);
+    assert.equal((await stranger.queries(monitorQueries).health()).owed, 1);
     await assert.rejects(fire(stranger), /Cannot write to the database: .* is read-only/);
     await assert.rejects(claim(stranger), /is read-only/);
-    const [missing] = await stranger.operations.missingPrivileges({ prunes: true, ordered: false });
+    const [missing] = await stranger.missingPrivileges({ prunes: true, ordered: false });
     assert.equal(missing?.what, "write: the database is read-only");
   });
   assert.equal((await claim(owner)).length, 1);

@@ -1,15 +1,29 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Client } from "@libsql/client";
-import type { PruneRule } from "../../../../src/storage/contract/operations.ts";
+import type { PruneRule } from "../../../../src/storage/sql/dialect.ts";
 import type { Fence } from "../../../../src/storage/contract/settlement.ts";
-import { ALL_EVENTS } from "../../../../src/storage/sql/event_log.ts";
+import { ALL_EVENTS } from "../../../../src/storage/sql/fragments.ts";
 import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { ofArm, request } from "../../../suite/storage/prune.ts";
 import { aDelivery, anEvent, forgotten, range, released, succeeded } from "../../../suite/storage/samples.ts";
 import { pruneAmong } from "../../../suite/storage/stale_prune.ts";
 import { libsqlPlansOf, type StorageCall } from "../../../support/sent_statements.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { eventLogQueries } from "../../../../src/storage/sql/queries/event_log.ts";
+import { lookupQueries } from "../../../../src/operations/inspect/lookup_queries.ts";
+import { replayQueries } from "../../../../src/operations/replay/queries.ts";
+import { requeueQueries } from "../../../../src/operations/requeue/queries.ts";
+import { orphanQueries } from "../../../../src/delivery/orphan_queries.ts";
+import { cancellationQueries } from "../../../../src/storage/sql/queries/cancellation.ts";
+import { deliveryPageQueries } from "../../../../src/storage/sql/queries/delivery_pages.ts";
+import { cancelQueries } from "../../../../src/operations/cancel/queries.ts";
+import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
+import { deliveryQueries } from "../../../../src/operations/inspect/delivery_queries.ts";
+import { pruneQueries } from "../../../../src/operations/prune/queries.ts";
+import { successQueries } from "../../../../src/storage/sql/queries/successes.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
+import { checkQueries } from "../../../../src/operations/checks/queries.ts";
 
 const receiversOf = (count: number) => range(count).map((n) => ({ key: `r${n}`, leaseMs: 60_000 }));
 const CLAIM = { worker: "w", receivers: receiversOf(3), limit: 1 };
@@ -37,14 +51,15 @@ const AFTER = { receiverKey: "a", availableAt: 1n, id: "7" };
 
 /** These neither scan nor sort. */
 const SEEKS: Record<string, StorageCall> = {
-  windowEnd: ({ operations }) => operations.eventLog.windowEnd({ ...ALL_EVENTS, order: "desc" }, 10),
-  correlatedIds: ({ operations }) => operations.eventLog.correlatedIds("a", 9),
-  headers: ({ operations }) => operations.eventLog.headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
-  "headers by id": ({ operations }) => operations.eventLog.headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
-  backlog: ({ operations }) => operations.eventLog.backlog("r1", 9),
+  windowEnd: (storage) => storage.queries(eventLogQueries).windowEnd({ ...ALL_EVENTS, order: "desc" }, 10),
+  correlatedIds: (storage) => storage.queries(lookupQueries).correlatedIds("a", 9),
+  headers: (storage) => storage.queries(eventLogQueries).headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
+  "headers by id": (storage) =>
+    storage.queries(eventLogQueries).headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
+  backlog: (storage) => storage.queries(replayQueries).backlog("r1", 9),
   nextDue: (storage) => storage.nextDue(["r1"]),
   firstDue: (storage) => storage.firstDue(["r1"]),
-  causedBy: ({ operations }) => operations.causedBy("a", 10),
+  causedBy: (storage) => storage.queries(lookupQueries).causedBy("a", 10),
   claim: (storage) => assertClaims(storage.claim(CLAIM)),
   "claim ignoring backoff": (storage) => assertClaims(storage.claim({ ...CLAIM, ignoreBackoff: true })),
   "claim for many receivers": (storage) => assertClaims(storage.claim({ ...CLAIM, receivers: receiversOf(100) })),
@@ -55,12 +70,12 @@ const SEEKS: Record<string, StorageCall> = {
   take: (storage) => storage.take({ fence: LOST, worker: "task", leaseMs: 1 }),
   append: (storage) => appendTwo(storage, null),
   "append for later": (storage) => appendTwo(storage, 1_000),
-  addMissing: ({ operations }) => operations.eventLog.addMissing(REOPENED[0]!.deliveries),
-  countReopen: ({ operations }) => operations.countReopen(REOPENED),
-  requeue: ({ operations }) => operations.requeue(["1"]),
-  reopenOrphans: ({ operations }) => operations.reopenOrphans(["1"]),
-  cancel: ({ operations }) => operations.cancel(["1"], "why"),
-  dismiss: ({ operations }) => operations.dismiss(["1"], "why"),
+  addMissing: (storage) => storage.queries(replayQueries).addMissing(REOPENED[0]!.deliveries),
+  countReopen: (storage) => storage.queries(replayQueries).countReopen(REOPENED),
+  requeue: (storage) => storage.queries(requeueQueries).requeue(["1"]),
+  reopenOrphans: (storage) => storage.queries(orphanQueries).reopen(["1"]),
+  cancel: (storage) => storage.queries(cancellationQueries).cancel(["1"], "why"),
+  dismiss: (storage) => storage.queries(requeueQueries).dismiss(["1"], "why"),
   retract: (storage) => storage.transaction((tx) => storage.retract(tx, ["a"])),
 };
 
@@ -69,17 +84,18 @@ const LOOKUPS: Record<string, StorageCall> = {
   findEvents: (storage) => storage.findEvents({ ids: ["a"] }),
   "findDeliveries by event": (storage) => storage.findDeliveries({ eventId: "a", receiverKey: "r1" }),
   "findDeliveries by id": (storage) => storage.findDeliveries({ deliveryId: "1" }),
-  unknownEvents: ({ operations }) => operations.unknownEvents(["a"]),
-  unknownDeliveries: ({ operations }) => operations.unknownDeliveries(["1"]),
-  ended: ({ operations }) => operations.ended({ status: "dead", limit: 500 }),
-  "ended of a receiver": ({ operations }) =>
-    operations.ended({ status: "dead", receiverKey: "a", after: AFTER, limit: 500 }),
-  "ended by id": ({ operations }) => operations.ended({ status: "dead", deliveryIds: ["1"], limit: 500 }),
-  failed: ({ operations }) => operations.failed({ after: AFTER, limit: 500 }),
+  unknownEvents: (storage) => storage.queries(lookupQueries).unknownEvents(["a"]),
+  unknownDeliveries: (storage) => storage.queries(lookupQueries).unknownDeliveries(["1"]),
+  ended: (storage) => storage.queries(deliveryPageQueries).ended({ status: "dead", limit: 500 }),
+  "ended of a receiver": (storage) =>
+    storage.queries(deliveryPageQueries).ended({ status: "dead", receiverKey: "a", after: AFTER, limit: 500 }),
+  "ended by id": (storage) =>
+    storage.queries(deliveryPageQueries).ended({ status: "dead", deliveryIds: ["1"], limit: 500 }),
+  failed: (storage) => storage.queries(deliveryPageQueries).failed({ after: AFTER, limit: 500 }),
   ...Object.fromEntries(
     [{ receiverKeys: ["r1"] }, { eventIds: ["a"] }, { deliveryIds: ["1"] }].map((by): [string, StorageCall] => [
       `cancellable by ${Object.keys(by)}`,
-      ({ operations }) => operations.cancellable({ ...by, eventName: "orders.placed", limit: 500 }),
+      (storage) => storage.queries(cancelQueries).cancellable({ ...by, eventName: "orders.placed", limit: 500 }),
     ]),
   ),
 };
@@ -104,9 +120,10 @@ describe("libSQL: plans", () => {
   it("a page of erased events starts at its cursor, and is not sorted", async () => {
     await using given = await GivenFile.migrated();
     const steps =
-      (await planOf(given.client(), ({ operations }) => operations.erasure.erasedEvents("finished", "a", 500))).join(
-        "\n",
-      );
+      (await planOf(given.client(), (storage) => storage.queries(erasureQueries).erasedEvents("finished", "a", 500)))
+        .join(
+          "\n",
+        );
     assert.match(
       steps,
       /events_own_retention \(<expr>=\? AND rowid>\?\).*events_own_retention \(<expr>>\? AND <expr><\?\)/s,
@@ -122,7 +139,7 @@ describe("libSQL: plans", () => {
     const search = async (status: "dead" | "orphaned") => {
       const plans = await libsqlPlansOf(
         client,
-        ({ operations }) => operations.deliveryLog.list({ statuses: [status], below: "500" }, 20),
+        (storage) => storage.queries(deliveryQueries).list({ statuses: [status], below: "500" }, 20),
       );
       for (const steps of plans) assertTargeted(status, steps);
       return plans.at(-1)!.join();
@@ -137,7 +154,10 @@ describe("libSQL: plans", () => {
     const client = given.client();
     const filter = { receiverKeys: ["r1"], limit: 500 };
     const search = async () =>
-      (await libsqlPlansOf(client, ({ operations }) => operations.cancellable({ ...filter, eventKey: "a" }))).at(-1)!;
+      (await libsqlPlansOf(
+        client,
+        (storage) => storage.queries(cancelQueries).cancellable({ ...filter, eventKey: "a" }),
+      )).at(-1)!;
     assertTargeted("without the index", await search(), [/ORDER BY$/]);
     assert.match((await search()).join(), /INDEX owed_deliveries_owed/);
     await client.execute("create index owed_events_key on owed_events (key) where key is not null");
@@ -166,9 +186,13 @@ describe("libSQL: plans", () => {
         const plans = await libsqlPlansOf(client, (storage) => assertClaims(storage.claimOnly({ ...CLAIM, only })));
         assertEachTargeted(`claim by ${Object.keys(only)}`, plans, /ORDER BY/);
       }
-      assertEachTargeted("reopen", await libsqlPlansOf(client, (storage) => storage.reopen(REOPENED)), /GROUP BY/);
+      assertEachTargeted(
+        "reopen",
+        await libsqlPlansOf(client, (storage) => storage.queries(replayQueries).reopen(REOPENED)),
+        /GROUP BY/,
+      );
       for (const rule of Object.keys(ofArm) as PruneRule[]) {
-        const search = await planOf(client, ({ operations }) => operations.pruneCandidates(request(rule)));
+        const search = await planOf(client, (storage) => storage.queries(pruneQueries).candidates(request(rule)));
         assertTargeted(`pruneCandidates ${rule}`, search);
         // An event that fits in a batch, and one that does not.
         for (const deliveries of [1, 10_000]) {
@@ -177,15 +201,21 @@ describe("libSQL: plans", () => {
           assertEachTargeted(`prune ${rule}, ${deliveries} deliveries`, plans, /GROUP BY/);
         }
       }
-      assertTargeted("countPrunable", await planOf(client, ({ operations }) => operations.countPrunable(1, null)));
-      const quiet = await planOf(client, ({ operations }) => operations.lastSuccesses(["r0"]));
+      assertTargeted(
+        "countPrunable",
+        await planOf(
+          client,
+          (storage) => storage.queries(pruneQueries).countPrunable({ retentionMs: 1, blockingReceivers: [] }, null),
+        ),
+      );
+      const quiet = await planOf(client, (storage) => storage.queries(successQueries).lastSuccesses(["r0"]));
       assertTargeted("lastSuccesses", quiet);
       assert.ok(
         quiet.includes("SEARCH owed_deliveries USING COVERING INDEX owed_deliveries_succeeded (receiver_key<?)"),
       );
       const whole = [/owed_deliveries USING (COVERING )?INDEX owed_deliveries_(owed|ended)/, /TEMP B-TREE/];
-      assertTargeted("health", await planOf(client, (storage) => storage.health()), whole);
-      const inspected = await planOf(client, ({ operations }) => operations.inspect());
+      assertTargeted("health", await planOf(client, (storage) => storage.queries(monitorQueries).health()), whole);
+      const inspected = await planOf(client, (storage) => storage.queries(checkQueries).inspect());
       assertTargeted("inspect", inspected, [...whole, /^SCAN owed_receivers\b/]);
       assertTargeted("unlisted receivers", await planOf(client, (storage) => storage.unlistedReceivers([], 0)), whole);
       assertTargeted("releaseUnknown", await planOf(client, (storage) => storage.releaseUnknown("w", [])), whole);
@@ -201,13 +231,13 @@ describe("libSQL: plans", () => {
       with recursive n (n) as (select 1 union all select n + 1 from n where n < 1000000)
       insert into owed_deliveries (event_id, available_at, owed_since, max_attempts, status, completed_at, receiver_key)
       select 'e' || n, 1, 1, 1, 'succeeded', 1, 'past' from n`);
-    const steps = await planOf(client, (storage) => storage.health());
+    const steps = await planOf(client, (storage) => storage.queries(monitorQueries).health());
     const reads = steps.flatMap((step) => /^(?:SCAN|SEARCH) owed_\w+(.*)/.exec(step)?.[1] ?? []);
     assert.deepEqual(
       new Set(reads),
       new Set([" USING COVERING INDEX owed_deliveries_ended", " USING INDEX owed_deliveries_owed"]),
     );
-    assert.equal((await storage.health()).owed, 200);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 200);
   });
 
   it("a claim reads neither other receivers' backlogs nor settled rows", async () => {

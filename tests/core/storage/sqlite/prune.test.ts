@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { PruneRule } from "../../../../src/storage/contract/operations.ts";
-import { choose } from "../../../../src/storage/sql/prune.ts";
+import type { PruneRule } from "../../../../src/storage/sql/dialect.ts";
 import { firedInVain, ofArm, request } from "../../../suite/storage/prune.ts";
 import { aDelivery, anEvent, succeeded } from "../../../suite/storage/samples.ts";
 import { pruneAmong } from "../../../suite/storage/stale_prune.ts";
 import { GivenFile } from "./given.ts";
+import { choose, pruneQueries } from "../../../../src/operations/prune/queries.ts";
+import { replayQueries } from "../../../../src/operations/replay/queries.ts";
 
 const arms = Object.keys(ofArm) as PruneRule[];
 const later = () => BigInt(Date.now() + 100 * 86_400_000) * 1000n;
@@ -23,10 +24,13 @@ it("keeps an event reopened after selection, libSQL", async () => {
       const claimed = await storage.claim({ worker: "w", limit: 100, receivers });
       await storage.settle(claimed.map(({ fence }) => ({ fence, settlement: succeeded })));
       const asked = request(rule, { maxRows });
-      const candidates = await storage.operations.pruneCandidates!(asked, later());
+      const candidates = await storage.queries(pruneQueries).candidates(asked, later());
       const choice = choose(candidates, asked);
       assert.deepEqual([choice.ids, choice.part], [[event.id], maxRows === 3 ? 3 : null]);
-      await storage.reopen([{ eventId: event.id, deliveries: [aDelivery(event, { receiverKey: "c" })] }]);
+      await storage.queries(replayQueries).reopen([{
+        eventId: event.id,
+        deliveries: [aDelivery(event, { receiverKey: "c" })],
+      }]);
       const batch = await pruneAmong(storage, candidates, asked, later());
       assert.deepEqual([batch.events, batch.deliveries], [0, 0], `${rule}, ${maxRows} rows`);
       assert.equal((await storage.findDeliveries({ eventId: event.id })).length, 5);
@@ -43,7 +47,7 @@ it("rechecks for a blocked key before deleting an event, libSQL", async () => {
   const id = await firedInVain(storage);
   for (const maxRows of [100, 2]) {
     const asked = request("ordinary", { maxRows });
-    const candidates = await storage.operations.pruneCandidates!(asked, later());
+    const candidates = await storage.queries(pruneQueries).candidates(asked, later());
     const choice = choose(candidates, asked);
     assert.deepEqual(choice.ids, [id]);
     const { events, deliveries } = await pruneAmong(

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { range } from "../../../suite/storage/samples.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { claim, fire, GivenFile } from "./given.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 describe("libSQL: the queue", () => {
   it("is first in, first out", async () => {
@@ -44,10 +45,10 @@ describe("libSQL: the queue", () => {
     await fire(storage);
     const [row] = await claim(storage);
     const opened = await storage.acknowledge(row!.fence, { timeoutMs: 30_000 });
-    assert.equal((await storage.health()).owed, 1);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 1);
     assert.deepEqual(await claim(storage), [], "a poll that finds nothing does not ask for the lock");
     await opened!.finish({ kind: "succeeded" });
-    assert.equal((await storage.health()).owed, 0);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 0);
   });
 
   it("lets reads wait for a transaction that has the client's only connection", async () => {
@@ -56,7 +57,7 @@ describe("libSQL: the queue", () => {
     await fire(storage);
     const long = storage.transaction(() => takeTime(100));
     await takeTime(10);
-    assert.equal((await storage.health()).owed, 1);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 1);
     await long;
   });
 

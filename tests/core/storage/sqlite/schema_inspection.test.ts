@@ -3,13 +3,14 @@ import { describe, it } from "node:test";
 import { expectedSchemaObjects } from "../../../../src/storage/sql/migrations.ts";
 import { libsqlTraffic } from "../../../support/sent_statements.ts";
 import { GivenFile } from "./given.ts";
+import { checkQueries } from "../../../../src/operations/checks/queries.ts";
 
 describe("libSQL: schema inspection", () => {
   it("the objects parsed from migrations match the migrated schema", async () => {
     await using given = await GivenFile.migrated();
     const client = given.client();
     // An inspection reports only what is missing, so repeat its query of the catalog to see all that exists.
-    const sent = await libsqlTraffic(client, ({ operations }) => operations.inspect());
+    const sent = await libsqlTraffic(client, (storage) => storage.queries(checkQueries).inspect());
     const { text, values } = sent.find(({ text }) => text.includes("pragma_table_xinfo"))!;
     const { rows } = await client.execute({ sql: text, args: values });
     const labels = rows.flatMap(({ row }): string[] => JSON.parse(String(row)));
@@ -25,6 +26,6 @@ describe("libSQL: schema inspection", () => {
     await assert.rejects(client.execute("select * from vectors"), /no such module/);
     const storage = given.storage(client);
     assert.deepEqual(await storage.migrate(), []);
-    assert.deepEqual((await storage.operations.inspect()).missing, []);
+    assert.deepEqual((await storage.queries(checkQueries).inspect()).missing, []);
   });
 });

@@ -17,6 +17,7 @@ import { temporaryFile } from "../../../support/databases.ts";
 import { type HranaServer, LOST_STREAM_STATUSES, startHrana } from "../../../support/hrana_server.ts";
 import { aMessage, count } from "./given.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const Placed = event<{ text: string }>("orders.placed");
 export const PLACED = Placed({ text: "" });
@@ -210,7 +211,7 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
           });
         });
         given.server.limits.status = status;
-        await assert.rejects(backendOf(given.storage).health(), DatabaseUnreachable);
+        await assert.rejects(backendOf(given.storage).queries(monitorQueries).health(), DatabaseUnreachable);
         await assert.rejects(
           backendOf(given.storage).announce({ app: "a", release: "1", receivers: ["r"] }),
           DatabaseUnreachable,
@@ -236,7 +237,7 @@ export function serverLimitsSuite(name: string, connect: Connect): void {
     it("the 404 of an unknown database is reported", async () => {
       await using given = await givenServer(connect);
       given.server.limits.status = 404;
-      await assert.rejects(backendOf(given.storage).health(), /status:? 404/);
+      await assert.rejects(backendOf(given.storage).queries(monitorQueries).health(), /status:? 404/);
       await assert.rejects(backendOf(given.storage).transaction(() => Promise.resolve()), /status:? 404/);
     });
 

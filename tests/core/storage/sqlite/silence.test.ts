@@ -16,6 +16,7 @@ import { type TcpProxy, tcpProxy } from "../../../support/tcp_proxy.ts";
 import { recovers, timingOut } from "../../../support/manual_time.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { claim, fire } from "./given.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** A storage on a server that can be silenced, and another one that goes past the proxy. */
 class Given implements AsyncDisposable {
@@ -53,7 +54,7 @@ class Given implements AsyncDisposable {
     this.proxy.heal();
     this.server.expireStreams();
     // The runtime pools connections, and a silenced one fails only on its next use.
-    await recovers(() => this.storage.health(), "an answer");
+    await recovers(() => this.storage.queries(monitorQueries).health(), "an answer");
     await recovers(() => fire(this.storage), "a transaction");
   }
 
@@ -74,7 +75,7 @@ async function insert(storage: Backend, tx: Parameters<Backend["append"]>[0]): P
 
 describe("libSQL: an unresponsive server", () => {
   const verbs: Record<string, (storage: Backend) => Promise<unknown>> = {
-    "a read": (storage) => storage.health(),
+    "a read": (storage) => storage.queries(monitorQueries).health(),
     "a claim": (storage) => claim(storage),
     "a transaction": (storage) => fire(storage),
     "a migration": (storage) => storage.migrate(),
@@ -116,7 +117,7 @@ describe("libSQL: an unresponsive server", () => {
       await waitFor(
         async () =>
           sentBefore !== undefined && given.proxy.sent.length > sentBefore &&
-          (await given.aside.health()).owed === owed,
+          (await given.aside.queries(monitorQueries).health()).owed === owed,
         { what: "the commit" },
       );
       await assert.rejects(timingOut(work), (error: Error) => {
@@ -127,7 +128,7 @@ describe("libSQL: an unresponsive server", () => {
         );
         return true;
       });
-      assert.equal((await given.aside.health()).owed, owed);
+      assert.equal((await given.aside.queries(monitorQueries).health()).owed, owed);
     });
   }
 
@@ -137,7 +138,7 @@ describe("libSQL: an unresponsive server", () => {
       await insert(given.storage, tx);
       given.proxy.mute();
     });
-    await waitFor(async () => (await given.aside.health()).owed === 1, { what: "the commit" });
+    await waitFor(async () => (await given.aside.queries(monitorQueries).health()).owed === 1, { what: "the commit" });
     given.proxy.cut("reset");
     await assert.rejects(work, OutcomeUnknown);
   });
@@ -145,7 +146,10 @@ describe("libSQL: an unresponsive server", () => {
   it("has a known outcome if lost before COMMIT", async () => {
     await using given = await Given.migrated();
     const refused = async () => {
-      const error: unknown = await given.storage.health().then(() => undefined, ({ cause }) => cause);
+      const error: unknown = await given.storage.queries(monitorQueries).health().then(
+        () => undefined,
+        ({ cause }) => cause,
+      );
       return /refused|Unable to connect/i.test(inspect(error));
     };
     const work = given.storage.transaction(async (tx) => {

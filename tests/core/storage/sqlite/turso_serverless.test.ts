@@ -14,6 +14,7 @@ import { tursoClient } from "../../../support/turso_client.ts";
 import { aMessage, count } from "./given.ts";
 import { givenServer, INSERT, PLACED } from "./server_limits.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const PARKING = { attempts: 1, maxAttempts: 3, wait: { ms: 0 }, error: "failed" };
 
@@ -44,10 +45,10 @@ describe("Turso's serverless client", () => {
     it(`reads and writes after the server has closed its idle stream (${status})`, async () => {
       await using given = await givenServer(tursoClient);
       given.server.expireStreams(status);
-      assert.equal((await backendOf(given.storage).health()).owed, 0);
+      assert.equal((await backendOf(given.storage).queries(monitorQueries).health()).owed, 0);
       given.server.expireStreams(status);
       await backendOf(given.storage).inbox.park(aMessage("1"), PARKING);
-      assert.equal((await backendOf(given.storage).health()).owed, 0);
+      assert.equal((await backendOf(given.storage).queries(monitorQueries).health()).owed, 0);
       assert.equal(await count(given.client, "owed_inbox"), 1);
     });
   }
@@ -102,7 +103,7 @@ describe("Turso's serverless client", () => {
   it("names a rejected token, and a commit with an unknown outcome", async () => {
     await using given = await givenServer(tursoClient);
     given.server.limits.status = 401;
-    await assert.rejects(backendOf(given.storage).health(), /rejects the login/);
+    await assert.rejects(backendOf(given.storage).queries(monitorQueries).health(), /rejects the login/);
     given.server.limits.status = 200;
     const committing = backendOf(given.storage).transaction(() => Promise.resolve(given.server.limits.status = 502));
     await assert.rejects(committing, OutcomeUnknown);
@@ -114,8 +115,8 @@ describe("Turso's serverless client", () => {
     const urls = [proxy.url, given.server.url];
     const storage = backendOf(libsqlStorage(() => createCompatClient({ url: urls.shift()! })));
     proxy.stall();
-    await assert.rejects(timingOut(storage.health()), DatabaseUnreachable);
-    assert.equal((await storage.health()).owed, 0);
+    await assert.rejects(timingOut(storage.queries(monitorQueries).health()), DatabaseUnreachable);
+    assert.equal((await storage.queries(monitorQueries).health()).owed, 0);
     await storage.close();
   });
 

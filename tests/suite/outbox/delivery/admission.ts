@@ -6,6 +6,7 @@ import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
 
 const Sent = event<{ to: string; n: number }>("admission.sent", { key: ({ n }) => `key-${n}` });
 const sent = (to: string, count: number) => upTo(count).map((n) => Sent({ to, n }));
@@ -29,7 +30,7 @@ function hook(options: ReceiverOptions = {}) {
 /** Stores the heartbeat of a relay that delivers nothing. */
 function announceRelay(given: Given, receiverKey: string, now: bigint | undefined, receiverCount = 1): Promise<void> {
   const report = { kind: "relay", lanes: ["default"], receivers: [receiverKey], receiverCount, isPartial: true };
-  return given.storage.heartbeats!.write(receiverKey, JSON.stringify(report), 60_000, now);
+  return given.storage.queries(heartbeatQueries).write(receiverKey, JSON.stringify(report), 60_000, now);
 }
 
 async function deliversBesideHung(given: Given, options: ReceiverOptions, hung: number): Promise<void> {
@@ -204,7 +205,7 @@ export const admissionCases: Cases = {
     Heartbeat.prototype.run = () => Promise.resolve();
     stack.defer(() => void (Heartbeat.prototype.run = run));
     await using _relay = await given.relay(given.outbox([hook({ concurrency: 5, eager: true }).declared]));
-    const { report } = await waitFor(async () => (await given.storage.heartbeats!.read())?.[0], {
+    const { report } = await waitFor(async () => (await given.storage.queries(heartbeatQueries).read())?.[0], {
       what: "a heartbeat",
     });
     assert.deepEqual(JSON.parse(report).receivers, ["hook"]);

@@ -9,12 +9,16 @@ import type { Cases, Given } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 import type { Backend } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const driverError = (fields: object) => Object.assign(new Error("from the driver"), fields);
 const lockTimeout = () => Promise.reject(driverError({ code: "55P03" }));
 const staleStatement = () => new Error("Failed query", { cause: driverError({ routine: "RevalidateCachedQuery" }) });
 const untilDelivered = (given: Given) =>
-  waitFor(async () => (await given.storage.health()).owed === 0, { what: "the deliveries", everyMs: 200 });
+  waitFor(async () => (await given.storage.queries(monitorQueries).health()).owed === 0, {
+    what: "the deliveries",
+    everyMs: 200,
+  });
 
 export const blameCases: Cases = {
   "blame: a stale prepared statement is rerun at once without an attempt": async (given) => {

@@ -4,6 +4,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { noteAll, onOrders, recorder } from "./batching.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { order, StockReserved } from "../samples.ts";
+import { pauseQueries } from "../../../../src/storage/sql/queries/pauses.ts";
 
 /** Fires one order after the other, each once the relay has claimed the one before. */
 async function fireInTurn(given: Given, outbox: Outbox, count: number): Promise<void> {
@@ -41,12 +42,13 @@ export const lingeringCases: Cases = {
 
   "a batch that has lingered starts although the pauses cannot be reread": async (given) => {
     const { batches, recording } = recorder({ batch: { linger: { milliseconds: 50 } } });
-    const pauses = given.storage.pauses!;
     const gate = Promise.withResolvers<void>();
     let delay: Promise<void> | undefined;
-    const read: typeof pauses.read = async (...args) => (await delay, pauses.read(...args));
+    const read: ReturnType<typeof pauseQueries>["read"] = async (
+      ...args
+    ) => (await delay, given.storage.queries(pauseQueries).read(...args));
     const outbox = given.outbox([recording], {
-      storage: given.changed({ pauses: { ...pauses, read } }),
+      storage: given.changedQueries(pauseQueries, { read }),
       settings: { poll: { milliseconds: 10 } },
       aroundDelivery: (_, next) => (delay = gate.promise, next()),
     });

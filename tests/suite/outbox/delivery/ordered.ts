@@ -29,6 +29,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";
+import { pruneQueries } from "../../../../src/operations/prune/queries.ts";
 
 interface Step {
   readonly key: string | null;
@@ -199,15 +200,14 @@ export const orderedCases: Cases = {
     await given.fire(outbox, Large({}), Kept({ key: "a", n: 1 }));
     await deliverPending(outbox);
     const now = later({ hours: 1 });
-    const { operations } = given.storage;
-    const prune: typeof operations.prune = async (request, at) => {
-      const batch = await operations.prune(request, at);
+    const prune: ReturnType<typeof pruneQueries>["prune"] = async (request, at) => {
+      const batch = await given.storage.queries(pruneQueries).prune(request, at);
       const isPart = batch.events === 0 && batch.deliveries > 0;
       if (isPart) assert.deepEqual(await pruneEvents(outbox, { now }), { events: 1, deliveries: 1 });
       return batch;
     };
     const beside = given.outbox(receivers, {
-      storage: given.changed({ operations: { prune } as typeof operations }),
+      storage: given.changedQueries(pruneQueries, { prune }),
     });
     assert.deepEqual(await pruneEvents(beside, { now, batchRows: 2 }), { events: 0, deliveries: 2 });
     assert.equal((await outboxHealth(outbox)).dead, 1);

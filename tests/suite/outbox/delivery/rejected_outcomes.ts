@@ -8,6 +8,7 @@ import { onOrder, order } from "../samples.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { blameCases } from "./blame.ts";
 import type { Backend } from "../../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** Makes the database reject the successes of the receiver "rejected". */
 async function addConstraint({ storage, query, table }: OpenDatabase) {
@@ -95,7 +96,9 @@ export const rejectedOutcomeCases: Cases = {
     const started = outage.ran.length;
     await pause(outage.outbox, { receiver: "mail" });
     outage.repair();
-    await waitFor(async () => (await given.storage.health()).claimed === 0, { what: "the claims to end" });
+    await waitFor(async () => (await given.storage.queries(monitorQueries).health()).claimed === 0, {
+      what: "the claims to end",
+    });
     assert.equal(outage.ran.length, started);
   },
 
@@ -126,7 +129,7 @@ export const rejectedOutcomeCases: Cases = {
     await waitFor(() => ran.every((id) => renewed.has(id)), { what: "the renewal" });
     assert.equal(ran.length, started);
     isFull = false;
-    await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all three" });
+    await waitFor(async () => (await given.storage.queries(monitorQueries).health()).owed === 0, { what: "all three" });
     assert.deepEqual(await relay.stop(), { succeeded: 3 });
     assert.equal(ran.length, 3);
   },
@@ -195,7 +198,9 @@ export const rejectedOutcomeCases: Cases = {
     assert.deepEqual(ran, [1]);
 
     await repair();
-    await waitFor(async () => (await database.storage.health()).owed === 0, { what: "both deliveries" });
+    await waitFor(async () => (await database.storage.queries(monitorQueries).health()).owed === 0, {
+      what: "both deliveries",
+    });
     assert.deepEqual([ran, (await http.request("/readyz")).status], [[1, 2], 200]);
 
     // A shutdown does not wait for the repair.

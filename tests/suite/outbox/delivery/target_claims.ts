@@ -25,6 +25,7 @@ import { range } from "../../storage/samples.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
+import { pauseQueries } from "../../../../src/storage/sql/queries/pauses.ts";
 
 const ACME = { receiver: "hooks", target: "acme" };
 const both = { targets: () => ["acme", "other"] };
@@ -143,7 +144,7 @@ export const targetClaimCases: Cases = {
     assert.equal((await run()).counts.failed, 1);
     clock.advance({ hours: 1, seconds: 1 });
     assert.equal((await run()).counts.dead, 1);
-    assert.deepEqual((await given.storage.pauses!.read()).records, []);
+    assert.deepEqual((await given.storage.queries(pauseQueries).read()).records, []);
   },
 
   "a paused target's scheduled rows do not hide when another target is due": async (given) => {

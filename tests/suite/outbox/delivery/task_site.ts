@@ -31,6 +31,8 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { applicationQueries } from "../../../../src/storage/sql/queries/applications.ts";
+import { taskQueries } from "../../../../src/delivery/attempt/task_queries.ts";
 
 /** An in-memory queue that keeps serialized messages for the test to read. */
 class Queue implements TaskBackend {
@@ -451,10 +453,11 @@ export const taskSiteCases: Cases = {
 
   "a worker that cannot record the queue's position runs its tasks, and warns once": async (given) => {
     const backlog = new Backlog(given);
-    const { applications } = backendOf(given.storage);
-    const declare: typeof applications.declare = (app, rows, now) =>
-      rows[0]?.kind === "task queue position" ? Promise.reject(new RangeError()) : applications.declare(app, rows, now);
-    const changes = { applications: { ...applications, declare } };
+    const declare: ReturnType<typeof applicationQueries>["declare"] = (app, rows, now) =>
+      rows[0]?.kind === "task queue position"
+        ? Promise.reject(new RangeError())
+        : backendOf(given.storage).queries(applicationQueries).declare(app, rows, now);
+    const changes = { queries: given.changedQueries(applicationQueries, { declare }).queries };
     const worker = backlog.outbox(given.changed(changes as Partial<Backend>));
     await backlog.pass(2);
     for (const message of backlog.waiting) {
@@ -518,7 +521,10 @@ export const taskSiteCases: Cases = {
       if (++ran === 1) throw new NotYet(new Date(clock.date.getTime() + 3_600_000));
       if (ran > 2) return;
       const endingBy = clock.now() + 3_600_000_000n;
-      assert.deepEqual(await backendOf(given.storage).waits.queuedTasks("mail", { endingBy, limit: 1 }), []);
+      assert.deepEqual(
+        await backendOf(given.storage).queries(taskQueries).queuedTasks("mail", { endingBy, limit: 1 }),
+        [],
+      );
       const { availableAt, leasedUntil } = await given.row();
       results.push(availableAt === leasedUntil, await deliverTask(outbox, queue.messages[0]!));
     };
@@ -551,8 +557,10 @@ export const taskSiteCases: Cases = {
     );
     const queue = new Queue();
     // Like a relay of 0.9.0, it extends no leases.
-    const waits = { ...backendOf(given.storage).waits, queuedTasks: () => Promise.resolve([]) };
-    const relay = given.outbox([mail], { tasks: queue, storage: given.changed({ waits } as Partial<Backend>) });
+    const relay = given.outbox([mail], {
+      tasks: queue,
+      storage: given.changedQueries(taskQueries, { queuedTasks: () => Promise.resolve([]) }),
+    });
     const storage = given.changed({
       findDeliveries: async (...query) => {
         const rows = await given.storage.findDeliveries(...query);

@@ -3,6 +3,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { deliverOne, deliverPending, fire, joinTransaction, type Outbox } from "../../../../mod.ts";
 import { type Case, type Cases, type Given, later, rejection } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { successQueries } from "../../../../src/storage/sql/queries/successes.ts";
 
 /** Like Vercel, it finds the request by its async context, and ignores a promise that comes from elsewhere or late. */
 class Host {
@@ -104,7 +105,7 @@ export const keepAliveCases: Cases = {
     const [host, held] = [new Host(), gate()];
     await given.fire(given.outbox([onOrder("mail")]), order());
     const { id } = await given.row();
-    const storage = given.changed({ operations: { ...given.storage.operations, rememberSuccess: held.pass } });
+    const storage = given.changedQueries(successQueries, { rememberSuccess: held.pass });
     const outbox = given.outbox([onOrder("mail")], { storage, settings: { ...host.settings, keepSettled: false } });
     await assertWaitsFor(given, await host.serve(() => deliverOne(outbox, id)), held);
   },

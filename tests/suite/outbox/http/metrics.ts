@@ -8,6 +8,8 @@ import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, onOrder, order, StockReserved } from "../samples.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -133,10 +135,10 @@ export const metricsCases: Cases = {
 
   "scrapes share a briefly cached database query": async (given) => {
     let asked = 0;
-    const storage = given.changed({
+    const storage = given.changedQueries(monitorQueries, {
       health: (...now) => {
         asked++;
-        return given.storage.health(...now);
+        return given.storage.queries(monitorQueries).health(...now);
       },
     });
     const app = patientHealthApp(given.outbox([onOrder("stock")], { storage }), { maxAge: { minutes: 1 } });
@@ -147,9 +149,9 @@ export const metricsCases: Cases = {
 
   "a database failure sets owed_up to 0 and omits only the gauges": async (given) => {
     using timeout = new ManualTimeout();
-    let health = given.storage.health.bind(given.storage);
+    let health = given.storage.queries(monitorQueries).health;
     let asked = 0;
-    const storage = given.changed({
+    const storage = given.changedQueries(monitorQueries, {
       health: (now) => {
         asked++;
         return health(now);
@@ -176,8 +178,9 @@ export const metricsCases: Cases = {
   "a slow gauge query is served by the next scrape, with its age": async (given) => {
     let answer = Promise.withResolvers<void>();
     let answered = 0;
-    const storage = given.changed({
-      health: (now) => answer.promise.then(() => given.storage.health(now)).finally(() => answered++),
+    const storage = given.changedQueries(monitorQueries, {
+      health: (now) =>
+        answer.promise.then(() => given.storage.queries(monitorQueries).health(now)).finally(() => answered++),
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage });
     const app = createHealthApp(outbox, { timeout: { milliseconds: 1 }, maxAge: { milliseconds: 1 } });
@@ -213,7 +216,12 @@ export const metricsCases: Cases = {
     const { outbox, clock } = clocked(given, [onOrder("stock"), onOrder("mail", () => {}, { lane: "slow" })]);
     const beat = (worker: string, changes: Partial<RelayReport> = {}) => {
       const report = { kind: "relay", app: "app", lanes: ["default"], receivers: ["stock"], isMonitoring: true };
-      return given.storage.heartbeats!.write(worker, JSON.stringify({ ...report, ...changes }), 3_600_000, clock.now());
+      return given.storage.queries(heartbeatQueries).write(
+        worker,
+        JSON.stringify({ ...report, ...changes }),
+        3_600_000,
+        clock.now(),
+      );
     };
     const counts = async () => {
       const seen = await scrape(patientHealthApp(outbox));

@@ -4,7 +4,7 @@ import { ManualTimeout } from "../../../support/manual_time.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
-import type { MissingPrivilege } from "../../../../src/storage/contract/operations.ts";
+import type { MissingPrivilege } from "../../../../src/storage/contract/access.ts";
 import { MigrationsDiffer, runRelay } from "../../../../mod.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, rejection } from "../given.ts";
@@ -12,6 +12,7 @@ import { onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { workerProbeCases } from "./workers.ts";
+import { isBackend } from "../../../../src/storage/contract/backend.ts";
 
 type App = ReturnType<typeof createHealthApp>;
 
@@ -34,7 +35,7 @@ export const probeCases: Cases = {
   "/livez passes without a relay and never queries the database": async (given) => {
     const storage = new Proxy(given.storage, {
       get: (target, verb) =>
-        verb === "claim" || verb === "name" ? Reflect.get(target, verb) : assert.fail(String(verb)),
+        verb === isBackend || verb === "name" ? Reflect.get(target, verb) : assert.fail(String(verb)),
     });
     const app = patientHealthApp(given.outbox([onOrder("stock")], { storage }));
     assert.deepEqual(await probe(app, "/livez"), [200, { status: "alive", loops: [] }]);
@@ -160,14 +161,8 @@ export const probeCases: Cases = {
     const missing: MissingPrivilege[] = [{ what: "update deliveries", remedy: "Grant it: grant ...", hides: false }];
     let asked = 0;
     let lacks = true;
-    const operations = new Proxy(given.storage.operations, {
-      get: (target, verb) => {
-        if (verb === "missingPrivileges") return () => Promise.resolve(++asked > 0 && lacks ? missing : []);
-        const value: unknown = Reflect.get(target, verb, target);
-        return typeof value === "function" ? value.bind(target) : value;
-      },
-    });
-    const outbox = given.outbox([onOrder("stock")], { storage: given.changed({ operations }) });
+    const missingPrivileges = () => Promise.resolve(++asked > 0 && lacks ? missing : []);
+    const outbox = given.outbox([onOrder("stock")], { storage: given.changed({ missingPrivileges }) });
     const app = patientHealthApp(outbox);
     assert.deepEqual([(await probe(app, "/readyz"))[0], asked], [200, 0]);
     await using _relay = await given.relay(outbox);

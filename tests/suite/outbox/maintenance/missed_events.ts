@@ -15,13 +15,14 @@ import { coreOf } from "../../../../src/core.ts";
 import { createDashboard } from "../../../../src/dashboard/mod.ts";
 import { MissedEventSearch } from "../../../../src/operations/missed/search.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
-import { PARTLY_PRUNED_SECONDS } from "../../../../src/storage/sql/prune.ts";
+import { PARTLY_PRUNED_SECONDS } from "../../../../src/storage/sql/backend_queries/writes.ts";
 import { realSleep } from "../../../../src/util/clock.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { type Case, type Cases, upTo } from "../given.ts";
 import { scrape } from "../http/metrics.ts";
 import { findings, followWithoutDryRun, FORGETFUL, gaps, inShop, Placed, Viewed } from "./missed_shop.ts";
+import { applicationQueries } from "../../../../src/storage/sql/queries/applications.ts";
 
 const nothing = (): void => {};
 const mail = receiver(Placed, "mail", nothing);
@@ -181,7 +182,8 @@ export const missedEventCases: Cases = {
 
   "idle passes stop searching until an event is fired": inShop(async (shop) => {
     const worker = await shop.worker([points]);
-    const declarations = (): Promise<unknown> => coreOf(worker, "read").storage.applications.declarations();
+    const declarations = (): Promise<unknown> =>
+      coreOf(worker, "read").storage.queries(applicationQueries).declarations();
     for (const _ of upTo(2)) await shop.pass(worker);
     const saved = await declarations();
     await shop.pass(worker);
@@ -281,7 +283,7 @@ export const missedEventCases: Cases = {
   "a new outbox rewrites its profile and routes, but not the rows of its events": inShop(async (shop) => {
     await shop.fire(shop.process([mail]), 1);
     await shop.fire(shop.process([mail]), 1);
-    const rows = await coreOf(shop.process([mail]), "read").storage.applications.declarations();
+    const rows = await coreOf(shop.process([mail]), "read").storage.queries(applicationQueries).declarations();
     const rewritten = rows.filter(({ lastSeen }) => lastSeen === shop.clock.now()).map(({ kind }) => kind);
     assert.deepEqual([rows.length, rewritten.sort()], [5, ["fires", "route", "route"]]);
   }),

@@ -18,6 +18,7 @@ import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { clocked, living } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** Firing announces receivers in the background. Other cases' outboxes may still be announcing theirs. */
 async function announced({ database }: Given, ...keys: string[]): Promise<void> {
@@ -53,7 +54,8 @@ const DELIVERERS: Record<string, (given: Given, outbox: Outbox) => Promise<unkno
     await using _relay = await given.relay(outbox, { concurrency: 1 });
     await waitFor(
       async () =>
-        (await given.rows()).every(({ status }) => status !== "orphaned") && (await given.storage.health()).owed === 0,
+        (await given.rows()).every(({ status }) => status !== "orphaned") &&
+        (await given.storage.queries(monitorQueries).health()).owed === 0,
       { what: "the deliveries" },
     );
   },

@@ -13,8 +13,8 @@ import {
   requeueDead,
 } from "../../../../mod.ts";
 import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
-import { RECHECKED_PAGES } from "../../../../src/operations/remove/prune_cursors.ts";
-import type { PruneRequest } from "../../../../src/storage/contract/operations.ts";
+import { RECHECKED_PAGES } from "../../../../src/operations/prune/prune_cursors.ts";
+import { pruneQueries, type PruneRequest } from "../../../../src/operations/prune/queries.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
 import { backgroundWork } from "../../../support/relay.ts";
 import { clocked } from "../clocked.ts";
@@ -105,13 +105,12 @@ export const undeliveredCases: Cases = {
     /** Prunes in a new process, whose pages hold one event. */
     async function prune(isAutomatic = true): Promise<number | undefined> {
       pages.length = 0;
-      const { operations } = given.storage;
       const pruneOne = async (request: PruneRequest, now?: bigint) => {
-        const batch = await operations.prune({ ...request, maxEvents: 1 }, now);
+        const batch = await given.storage.queries(pruneQueries).prune({ ...request, maxEvents: 1 }, now);
         if (request.rule === "ordinary") pages.push(batch.events);
         return batch;
       };
-      const storage = given.changed({ operations: { ...operations, prune: pruneOne } });
+      const storage = given.changedQueries(pruneQueries, { prune: pruneOne });
       const { outbox, clock } = clocked(given, receivers, { storage });
       clock.advance({ days: 36_500 });
       if (!isAutomatic) return (await pruneEvents(outbox)).events;

@@ -12,6 +12,8 @@ import {
 } from "../../../../mod.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
+import { sharedQueries } from "../../../../src/operations/shared/queries.ts";
+import { cancelQueries } from "../../../../src/operations/cancel/queries.ts";
 
 const reason = "the order was cancelled";
 
@@ -50,17 +52,9 @@ export const cancelCases: Cases = {
     assert.deepEqual(await cancelDeliveries(outbox, { target: "acme", reason }), { cancelled: 2 });
     const states = (await given.rows()).map(({ target, status }) => `${target} ${status}`);
     assert.deepEqual(states.sort(), ["ACME dead", "ACME pending", "acme cancelled", "acme cancelled"]);
-    assert.deepEqual(await given.storage.operations.eventLog!.countByStatus({ target: "acme" }), []);
+    assert.deepEqual(await given.storage.queries(sharedQueries).countByStatus({ target: "acme" }), []);
     await assert.rejects(would(outbox, { receivers: ["hooks"], target: "" }), /target must be a non-empty string/);
     await assert.rejects(requeueDead(outbox, { target: "" }), /target must be a non-empty string/);
-  },
-
-  "refuses a target if the storage would ignore it": async (given) => {
-    const storage = given.changed({ targets: null as never });
-    const outbox = given.outbox([onOrder("hooks", () => {}, { targets: () => ["a", "b"] })], { storage });
-    await given.fire(outbox, order());
-    await assert.rejects(cancelDeliveries(outbox, { target: "a", reason }), /this storage does not support it/);
-    assert.deepEqual((await given.rows()).map(({ status }) => status), ["pending", "pending"]);
   },
 
   "refuses a target for a receiver that has none": async (given) => {
@@ -166,11 +160,8 @@ export const cancelCases: Cases = {
     const ids = await given.fire(outbox, order());
     await outbox.transaction((tx) => void cancelDeliveries(tx, { eventIds: ids, reason }));
     assert.deepEqual(await cancelledRows(given), ["stock"]);
-    const { operations } = given.storage;
     const failure = new Error("no answer");
-    const storage = given.changed({
-      operations: Object.assign(Object.create(operations), { cancellable: () => Promise.reject(failure) }),
-    });
+    const storage = given.changedQueries(cancelQueries, { cancellable: () => Promise.reject(failure) });
     const broken = given.outbox([onOrder("stock")], { storage });
     const error = await rejection(
       broken.transaction((tx) => void cancelDeliveries(tx, { eventIds: ids, reason })),

@@ -11,14 +11,15 @@ import {
   receiver,
 } from "../../../../mod.ts";
 import { checkWithNotes } from "../../../../src/operations/checks/check.ts";
-import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 import { takeTime } from "../../../support/wait_for.ts";
-import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import { dropIndex } from "../../storage/dialect.ts";
 import { type Cases, type Given, later, rejection } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
 import { namedWaitCases } from "./named_waits.ts";
 import { aboutTime } from "../timing.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
+import { checkQueries } from "../../../../src/operations/checks/queries.ts";
 
 const nothing = () => {};
 /** Passing `now` skips the clock skew check. */
@@ -61,24 +62,24 @@ export const checkCases: Cases = {
 
   "rejects, and names the table, if a lock outlasts its queries": aboutTime(async (given) => {
     const timeout = new DatabaseUnreachable("inspect the database", "db", undefined);
-    const operations = changed(given.storage.operations, {
+    const storage = given.changedQueries(checkQueries, {
       tableLocks: () => Promise.resolve([{ table: "history", blocksCheck: true, holder: null }]),
       inspect: () => Promise.reject(timeout),
     });
-    assert.equal(await rejection(found(given.outbox([], { storage: given.changed({ operations }) }))), timeout);
+    assert.equal(await rejection(found(given.outbox([], { storage }))), timeout);
     assert.match(timeout.message, /the table history is locked/);
   }),
 
   "works for a role that may not list locks": async (given) => {
     const denied = Object.assign(new Error("permission denied for view pg_locks"), { code: "42501" });
-    const operations = changed(given.storage.operations, { tableLocks: () => Promise.reject(denied) });
-    assert.deepEqual(await found(given.outbox([onOrder("stock")], { storage: given.changed({ operations }) })), []);
+    const storage = given.changedQueries(checkQueries, { tableLocks: () => Promise.reject(denied) });
+    assert.deepEqual(await found(given.outbox([onOrder("stock")], { storage })), []);
   },
 
   "names a wait for a slot although the relay has no connection to look for locks": aboutTime(async (given) => {
-    const operations = changed(given.storage.operations, { tableLocks: () => takeTime(200_000).then(() => []) });
+    const storage = given.changedQueries(checkQueries, { tableLocks: () => takeTime(200_000).then(() => []) });
     const receivers = [onOrder("stock", () => takeTime(200_000))];
-    const outbox = given.outbox(receivers, { storage: given.changed({ operations }) });
+    const outbox = given.outbox(receivers, { storage });
     await given.fire(outbox, order(), order());
     await using _ = await given.relay(outbox, { concurrency: 1 });
     await takeTime(150_000);
@@ -113,7 +114,6 @@ export const checkCases: Cases = {
     await given.fire(outbox, order());
     const [held] = await given.storage.claim({ worker: "w", receivers: [{ key: "stock", leaseMs: 60_000 }], limit: 1 });
     const acknowledgement = await given.storage.acknowledge(held!.fence, { timeoutMs: 600_000 });
-    const { heartbeats } = backendOf(given.storage);
     const report = {
       kind: "relay",
       receivers: ["stock"],
@@ -122,13 +122,19 @@ export const checkCases: Cases = {
       suspended: [],
       heldTargets: [],
     };
-    const beat = (at: Date) => heartbeats.write("w", JSON.stringify(report), 3_600_000, BigInt(at.getTime()) * 1000n);
+    const beat = (at: Date) =>
+      backendOf(given.storage).queries(heartbeatQueries).write(
+        "w",
+        JSON.stringify(report),
+        3_600_000,
+        BigInt(at.getTime()) * 1000n,
+      );
     try {
       assert.deepEqual(await found(outbox, soon()), [], "it may be a scheduled job");
       await beat(new Date());
       assert.match(String(await found(outbox, soon())), frozen, "its relay is lost");
 
-      await heartbeats.remove("w");
+      await backendOf(given.storage).queries(heartbeatQueries).remove("w");
       await given.fire(outbox, order());
       assert.match(String(await found(outbox, soon())), frozen, "another delivery waits");
       const { hint } = (await checkOutbox(outbox, soon())).find(({ id }) => id === "W003")!;
@@ -263,7 +269,9 @@ export const checkCases: Cases = {
     const at = BigInt(Date.now()) * 1000n;
     await storage.announce({ app: "other", release: "", receivers: ["mail"], now: at });
     await storage.announce({ app: "app", release: "", receivers: ["old"], now: at });
-    const checked = given.changed({ operations: missing(storage.operations, "index a") }, storage);
+    const checked = given.changedQueries(checkQueries, {
+      inspect: async (at) => ({ ...await storage.queries(checkQueries).inspect(at), missing: ["index a"] }),
+    }, storage);
     const findings = await checkOutbox(given.outbox([], { storage: checked }), now());
     const ours = findings.filter(({ id }) => id !== "D001");
     assert.deepEqual(ours.map(({ id, level }) => `${id} ${level}`), ["S001 error", "R001 warning", "R001 info"]);
@@ -276,7 +284,7 @@ export const checkCases: Cases = {
     const rows = await given.rows();
     await checkOutbox(given.outbox([onOrder("other")]), now());
     assert.deepEqual(await given.rows(), rows);
-    const { announced } = await given.storage.operations.inspect();
+    const { announced } = await given.storage.queries(checkQueries).inspect();
     assert.ok(
       announced.every(({ receiverKey }) => receiverKey !== "other"),
       "A process that only checks runs no relay",
@@ -285,10 +293,9 @@ export const checkCases: Cases = {
 
   "tests notifications only when wakes are enabled": async (given) => {
     let tried = 0;
-    const operations = changed(given.storage.operations, {
+    const storage = given.changedQueries(checkQueries, {
       receivesNotifications: () => Promise.resolve(++tried === 0),
     });
-    const storage = given.changed({ operations });
     assert.deepEqual(await found(given.outbox([], { storage, settings: { wake: "poll" } })), []);
     assert.equal(tried, 0);
     assert.deepEqual(await found(given.outbox([], { storage })), [
@@ -297,14 +304,13 @@ export const checkCases: Cases = {
   },
 
   "checks clock skew unless a time is given": async (given) => {
-    const { operations } = given.storage;
-    const ahead = changed(operations, {
+    const ahead = given.changedQueries(checkQueries, {
       inspect: async (now) => {
-        const inspection = await operations.inspect(now);
+        const inspection = await given.storage.queries(checkQueries).inspect(now);
         return { ...inspection, now: inspection.now + 60_000_000n };
       },
     });
-    const outbox = given.outbox([], { storage: given.changed({ operations: ahead }) });
+    const outbox = given.outbox([], { storage: ahead });
     assert.deepEqual(await found(outbox, {}), [
       "D005 warning this process's clock is a while behind the database's",
     ]);
@@ -324,16 +330,3 @@ export const checkCases: Cases = {
     assert.equal((await rejection(checkOutbox(outbox, { signal }))).message, "no patience");
   },
 };
-
-function changed(operations: StorageOperations, verbs: Partial<Backend["operations"]>): StorageOperations {
-  return new Proxy(operations, {
-    get: (target, verb) => {
-      const value = Reflect.get(verbs, verb) ?? Reflect.get(target, verb, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
-}
-
-function missing(operations: StorageOperations, part: string): StorageOperations {
-  return changed(operations, { inspect: async (now) => ({ ...await operations.inspect(now), missing: [part] }) });
-}

@@ -3,6 +3,7 @@ import { cancelDeliveries, deadDeliveries, deliverPending, failedDeliveries, not
 import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { deliveryPageQueries } from "../../../../src/storage/sql/queries/delivery_pages.ts";
 
 const dying = (key: string, error: unknown) => failing(key, { maxAttempts: 1 }, error);
 
@@ -143,13 +144,12 @@ export const failedCases: Cases = {
     const outbox = given.outbox([failing("mail")]);
     await given.fire(outbox, ...upTo(600).map(order));
     await deliverPending(outbox);
-    const { operations } = given.storage;
     let pages = 0;
-    const failed: typeof operations.failed = async (filter) => {
+    const failed: ReturnType<typeof deliveryPageQueries>["failed"] = async (filter) => {
       if (pages++ === 1) await deliverPending(outbox, { now: later({ hours: 1 }) });
-      return await operations.failed(filter);
+      return await given.storage.queries(deliveryPageQueries).failed(filter);
     };
-    const storage = given.changed({ operations: { failed } as typeof operations });
+    const storage = given.changedQueries(deliveryPageQueries, { failed });
     const [group] = await failedDeliveries(given.outbox([failing("mail")], { storage }));
     assert.deepEqual([group!.count, pages > 2], [600, true]);
   },

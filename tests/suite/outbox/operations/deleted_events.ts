@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { deliverPending, erase, PermanentFailure, pruneEvents, receiver } from "../../../../mod.ts";
-import { ERASURE_ROWS } from "../../../../src/storage/sql/erasure.ts";
+import { ERASURE_ROWS } from "../../../../src/storage/sql/backend_queries/erasure.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
+import { successQueries } from "../../../../src/storage/sql/queries/successes.ts";
 
 const REASON = "The event was deleted from the events table";
 
@@ -78,7 +79,7 @@ export const deletedEventCases: Cases = {
     ]);
     await deleteEvents(given, "key-maxine");
     await pruneEvents(outbox, expired);
-    assert.equal((await given.storage.operations.lastSuccesses(["works"])).successes.length, 1);
+    assert.equal((await given.storage.queries(successQueries).lastSuccesses(["works"])).successes.length, 1);
   },
 
   "an idle relay prunes them": async (given) => {

@@ -21,12 +21,14 @@ import {
   showEvent,
 } from "../../../../mod.ts";
 import { Preview } from "../../../../src/operations/shared/preview.ts";
-import { ERASURE_ROWS } from "../../../../src/storage/sql/erasure.ts";
+import { ERASURE_ROWS } from "../../../../src/storage/sql/backend_queries/erasure.ts";
 import { waitFor } from "../../../support/wait_for.ts";
 import { again, billing, comeDue, states } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
+import { replayQueries } from "../../../../src/operations/replay/queries.ts";
+import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
 
 const ZOE = { key: "key-zoe" };
 const NONE = { events: 0, deliveries: 0, cancelled: 0, running: 0, messages: 0 };
@@ -126,7 +128,10 @@ export const eraseCases: Cases = {
       dueAt: null,
       dueInMs: null,
     };
-    assert.deepEqual(await given.storage.reopen([{ eventId: id, deliveries: [stale] }]), { reopened: 0, added: 0 });
+    assert.deepEqual(await given.storage.queries(replayQueries).reopen([{ eventId: id, deliveries: [stale] }]), {
+      reopened: 0,
+      added: 0,
+    });
     assert.deepEqual(await given.storage.findDeliveries({ eventId: id }), rows);
 
     assert.deepEqual(await pruneEvents(outbox, { dryRun: true }), { events: 0, deliveries: 0 });
@@ -221,7 +226,7 @@ export const eraseCases: Cases = {
       const running = { ...NONE, events: 1, deliveries: 1, running: 1 };
       assert.deepEqual(await counts(outbox, { ...ZOE, dryRun: true }), running);
       assert.deepEqual(await counts(outbox, ZOE), running);
-      await given.storage.operations.erasure!.finishEvents([id]);
+      await given.storage.queries(erasureQueries).finishEvents([id]);
       assert.deepEqual(await tracesOf(given, "zoe"), [
         "deliveries.order_key",
         // Generated from the order key.
@@ -311,7 +316,7 @@ export const eraseCases: Cases = {
       assert.equal((await erasing).running, 1);
       const { id } = (await given.events())[0]!;
       const afterLease = BigInt(later({ hours: 1 }).getTime()) * 1000n;
-      assert.equal(await given.storage.operations.erasure!.eraseEvents([id], afterLease), 0);
+      assert.equal(await given.storage.queries(erasureQueries).eraseEvents([id], afterLease), 0);
       return { erasing };
     });
     await erasing;

@@ -11,7 +11,6 @@ import {
   receiver,
   type Storage,
 } from "../../../../mod.ts";
-import type { StorageErasure } from "../../../../src/storage/contract/erasure.ts";
 import { inboxUpkeepOf } from "../../../../src/consuming/maintenance.ts";
 import { boundConsumerOf } from "../../../../src/consuming/consumer.ts";
 import { BATCH_ROWS } from "../../../../src/operations/shared/filters.ts";
@@ -23,6 +22,7 @@ import { billing, states } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
+import { type ErasureQueries, erasureQueries } from "../../../../src/operations/erase/queries.ts";
 
 const ZOE = { key: "key-zoe" };
 const expired = () => ({ olderThan: { hours: 1 }, now: later({ hours: 2 }) });
@@ -66,20 +66,14 @@ async function subjectsOf(given: Given): Promise<string[]> {
 }
 
 /** A storage with some members of its erasure replaced. */
-function withErasure(given: Given, changes: Partial<StorageErasure>): Storage {
-  const { operations } = given.storage;
-  const get = (_: unknown, name: keyof typeof operations): unknown => {
-    const value = name === "erasure" ? { ...operations.erasure, ...changes } : operations[name];
-    return typeof value === "function" ? value.bind(operations) : value;
-  };
-  return given.changed({ operations: new Proxy<typeof operations>(operations, { get }) });
+function withErasure(given: Given, changes: Partial<ErasureQueries>): Storage {
+  return given.changedQueries(erasureQueries, changes);
 }
 
 /** An outbox whose erasures fail at the storage call with this number, as if their process were killed there. */
 function failingAt(given: Given, call: number): Outbox {
-  const { operations } = given.storage;
-  const erasure = new Proxy(operations.erasure!, {
-    get: (target, name: keyof StorageErasure) => (...args: unknown[]) =>
+  const erasure = new Proxy(given.storage.queries(erasureQueries), {
+    get: (target, name: keyof ErasureQueries) => (...args: unknown[]) =>
       --call === 0 ? Promise.reject(new Error("killed")) : Reflect.apply(target[name]!, target, args),
   });
   return given.outbox([], { storage: withErasure(given, erasure) });
@@ -255,7 +249,7 @@ export const eraseCausedCases: Cases = {
     const outbox = given.outbox([receiver(Changed, "crm", () => {})]);
     const id = await change(outbox, "zoe");
     const child = await effectOf(id, outbox, "child");
-    await given.storage.operations.erasure!.eraseEvents([id]);
+    await given.storage.queries(erasureQueries).eraseEvents([id]);
     assert.equal((await pruneEvents(outbox, expired())).events, 0);
     assert.deepEqual((await erase(outbox, ZOE)).causedEventIds, [child]);
     await erase(outbox, { eventIds: [child] });
@@ -264,23 +258,25 @@ export const eraseCausedCases: Cases = {
 
   "pages through erased events, also those of one transaction and those just finished": async (given) => {
     const outbox = given.outbox([], { events: [Changed] });
-    const erasure = given.storage.operations.erasure!;
     const ids: string[] = [];
     for (const _ of upTo(2)) {
       const events = upTo(3).map((step) => Changed({ user: "zoe", step }));
       ids.push(...(await outbox.transaction((tx) => fireAll(tx, events))).map(String));
     }
-    await erasure.eraseEvents(ids);
+    await given.storage.queries(erasureQueries).eraseEvents(ids);
     for (const state of ["unfinished", "finished"] as const) {
       const pages: string[][] = [];
       for (const _ of upTo(4)) {
-        pages.push(await erasure.erasedEvents(state, pages.at(-1)?.at(-1) ?? null, 2));
-        await erasure.finishEvents(pages.at(-1)!.slice(-1));
+        pages.push(await given.storage.queries(erasureQueries).erasedEvents(state, pages.at(-1)?.at(-1) ?? null, 2));
+        await given.storage.queries(erasureQueries).finishEvents(pages.at(-1)!.slice(-1));
       }
       assert.deepEqual(pages, [ids.slice(0, 2), ids.slice(2, 4), ids.slice(4), []]);
-      await erasure.finishEvents(ids);
+      await given.storage.queries(erasureQueries).finishEvents(ids);
     }
-    assert.deepEqual(await erasure.erasedEvents("finished", crypto.randomUUID(), 2), ids.slice(0, 2));
+    assert.deepEqual(
+      await given.storage.queries(erasureQueries).erasedEvents("finished", crypto.randomUUID(), 2),
+      ids.slice(0, 2),
+    );
   },
 
   "a single pass erases a message that arrived after its event was erased": async (given) => {

@@ -18,12 +18,13 @@ import {
 import { coreOf } from "../../../../src/core.ts";
 import { deliveryErrors } from "../../../../src/operations/summaries/errors.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
-import type { StorageDeliveryLog } from "../../../../src/storage/contract/delivery_log.ts";
 import { byId } from "../../../../src/storage/sql/claimed.ts";
 import { fingerprintOf } from "../../../../src/operations/shared/fingerprint.ts";
 import { LISTED_STATUSES, type ListedStatus, matchingIds } from "../../../../src/operations/inspect/list_deliveries.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { summaryQueries } from "../../../../src/operations/summaries/queries.ts";
+import { type DeliveryQueries, deliveryQueries } from "../../../../src/operations/inspect/delivery_queries.ts";
 
 const Changed = event<{ key: string }>("prices.changed", { key: ({ key }) => key });
 
@@ -67,8 +68,8 @@ async function someDead(given: Given, count: number, isDead: (position: number) 
 }
 
 /** A storage in which some of the searches are replaced. */
-function withSearches(given: Given, replace: (log: StorageDeliveryLog) => Partial<StorageDeliveryLog>): Storage {
-  return given.changed({ operations: { deliveryLog: replace(given.storage.operations.deliveryLog) } });
+function withSearches(given: Given, replace: (log: DeliveryQueries) => Partial<DeliveryQueries>): Storage {
+  return given.changedQueries(deliveryQueries, replace(given.storage.queries(deliveryQueries)));
 }
 
 export const listDeliveriesCases: Cases = {
@@ -192,7 +193,7 @@ export const listDeliveriesCases: Cases = {
     assert.deepEqual(await listed("failed", "succeeded"), ["mail claimed"]);
     assert.deepEqual(await listed("failed", "claimed"), ["mail claimed", "stock claimed"]);
     assert.deepEqual(await listed("pending"), []);
-    const [queue] = await backendOf(outbox.storage).samples!.queues(undefined, "mail");
+    const [queue] = await backendOf(outbox.storage).queries(summaryQueries).queues(undefined, "mail");
     assert.deepEqual([queue!.failing, queue!.running], [1, 1]);
   },
 

@@ -16,6 +16,8 @@ import {
 import { LOST_AFTER_MS, type RelayReport } from "../../../../src/operations/monitor/workers.ts";
 import { type Cases, type Given, later } from "../given.ts";
 import { onOrder, order } from "../samples.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 /** A receiver whose targets are named after what their handler does. */
 function hooks(targets: string[], key = "hooks"): Receiver {
@@ -35,7 +37,12 @@ async function conditions(outbox: Outbox, options: ListTargetsOptions = {}): Pro
 /** Stores the heartbeat of a relay that serves `hooks`. */
 async function report(given: Given, fields: Partial<RelayReport>, at?: Date): Promise<void> {
   const relay = { kind: "relay", receivers: ["hooks"], suspended: [], heldTargets: [], isPartial: false, ...fields };
-  await given.storage.heartbeats!.write("relay", JSON.stringify(relay), 60_000, at && BigInt(at.getTime()) * 1000n);
+  await given.storage.queries(heartbeatQueries).write(
+    "relay",
+    JSON.stringify(relay),
+    60_000,
+    at && BigInt(at.getTime()) * 1000n,
+  );
 }
 
 export const listTargetsCases: Cases = {
@@ -70,7 +77,7 @@ export const listTargetsCases: Cases = {
       { ...quiet, target: "scheduled", condition: "healthy", scheduled: 2 },
     ]);
     assert.equal(total, 4);
-    const { owed, scheduled, dead } = (await given.storage.health()).receivers.find((one) =>
+    const { owed, scheduled, dead } = (await given.storage.queries(monitorQueries).health()).receivers.find((one) =>
       one.receiverKey === "hooks"
     )!;
     assert.deepEqual([owed, scheduled, dead], [2, 2, 2]);

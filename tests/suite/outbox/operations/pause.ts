@@ -16,6 +16,7 @@ import { clocked } from "../clocked.ts";
 import { type Cases, later } from "../given.ts";
 import { failing, keyedOrder, onKeyedOrder, onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { pauseQueries } from "../../../../src/storage/sql/queries/pauses.ts";
 
 const MAIL = { receiver: "mail" };
 const nothing = () => {};
@@ -152,26 +153,16 @@ export const pausingCases: Cases = {
   },
 
   "a pause that loses a race builds on the winner's": async (given) => {
-    const pauses = given.storage.pauses!;
     let winner: Promise<unknown> | undefined;
-    const compareAndSet: typeof pauses.compareAndSet = async (record) => {
+    const compareAndSet: ReturnType<typeof pauseQueries>["compareAndSet"] = async (record) => {
       await (winner ??= pause(given.outbox([onOrder("mail")]), MAIL, { reason: "first" }));
-      return await pauses.compareAndSet(record);
+      return await given.storage.queries(pauseQueries).compareAndSet(record);
     };
     const outbox = given.outbox([onOrder("mail")], {
-      storage: given.changed({ pauses: { ...pauses, compareAndSet } }),
+      storage: given.changedQueries(pauseQueries, { compareAndSet }),
     });
     await pause(outbox, MAIL, { actor: "second" });
     assert.deepEqual((await listPauses(outbox)).map(({ reason, actor }) => [reason, actor]), [["first", "second"]]);
-  },
-
-  "delivery works before the migration that adds pauses": async (given) => {
-    await using database = await given.fresh();
-    await database.storage.migrate();
-    await database.query(`drop table ${database.table("pauses")}`);
-    const outbox = given.outbox([onOrder("mail")], { storage: database.storage });
-    await given.fire(outbox, order(1));
-    assert.deepEqual(await outbox.transaction((tx) => deliverPending(tx)), { succeeded: 1 });
   },
 
   "invalid requests and dry runs pause nothing": async (given) => {

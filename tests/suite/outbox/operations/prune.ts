@@ -13,13 +13,13 @@ import {
 } from "../../../../mod.ts";
 import { type Clock, systemClock } from "../../../../src/util/clock.ts";
 import { buildOutbox } from "../../../../src/outbox.ts";
-import type { StorageOperations } from "../../../../src/storage/contract/operations.ts";
 import type { Backend } from "../../../../src/storage/contract/backend.ts";
 import { turn, waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { type PruneQueries, pruneQueries } from "../../../../src/operations/prune/queries.ts";
 
 const inDays = (days: number) => later({ hours: 24 * days });
 const Consumed = event<null>("orders.consumed", { retention: "succeeded" });
@@ -27,19 +27,10 @@ const Settled = event<null>("orders.settled", { retention: "settled" });
 const Kept = event<null>("orders.kept", { retention: { days: 365 } });
 
 /** The storage, with its prune watched or replaced. */
-function pruning(given: Given, prune: (...args: Parameters<StorageOperations["prune"]>) => unknown): Backend {
-  const operations = new Proxy(given.storage.operations, {
-    get: (target, verb) => {
-      if (verb === "prune") return prune;
-      // A sweep then skips removed events and, with the proxy below, targets. It ends with its last batch.
-      if (verb === "erasure") return { mayHideEvents: () => Promise.resolve(true) };
-      const value: unknown = Reflect.get(target, verb, target);
-      return typeof value === "function" ? value.bind(target) : value;
-    },
-  });
-  return new Proxy(given.changed({ operations }), {
-    get: (storage, member) => member === "targets" ? undefined : Reflect.get(storage, member),
-  });
+function pruning(given: Given, prune: PruneQueries["prune"]): Backend {
+  // A sweep then skips removed events and targets, and so ends with its last batch.
+  const storage = given.changed({ mayHideEvents: () => Promise.resolve(true) });
+  return given.changedQueries(pruneQueries, { prune, pruneTargets: () => Promise.resolve(0) }, storage);
 }
 
 async function paid(
@@ -268,7 +259,7 @@ export const sweepCases: Cases = {
     let batches = 0;
     const storage = pruning(given, async (request, now) => {
       if (request.rule === "succeeded") sweeps.push(Math.round((clock.monotonic() - start) / 1000));
-      return await given.storage.operations.prune(request, now).finally(() => batches++);
+      return await given.storage.queries(pruneQueries).prune(request, now).finally(() => batches++);
     });
     const { outbox, clock } = clocked(given, [onOrder("stock")], { storage, settings: { poll: { seconds: 30 } } });
     const start = clock.monotonic();

@@ -11,16 +11,17 @@ import {
   receiveMessage,
   receiver,
 } from "../../../../mod.ts";
-import { ERASURE_STEPS, EXPIRY_STEPS, firstRetainedId } from "../../../../src/operations/remove/cleanup_plan.ts";
+import { ERASURE_STEPS, EXPIRY_STEPS, firstRetainedId } from "../../../../src/operations/prune/cleanup_plan.ts";
 import { backendOf } from "../../../../src/storage/contract/backend.ts";
-import type { CleanupStep } from "../../../../src/storage/contract/cleanup.ts";
+import { cleanupQueries, type CleanupStep, PROBED_ROWS } from "../../../../src/operations/prune/cleanup_queries.ts";
 import { targetKey } from "../../../../src/storage/contract/keys.ts";
-import { PROBED_ROWS } from "../../../../src/storage/sql/cleanup.ts";
 import { billing } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, tracesOf } from "./erase_given.ts";
 import type { Storage } from "../../../../src/storage/contract/storage.ts";
+import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
+import { pauseQueries } from "../../../../src/storage/sql/queries/pauses.ts";
 
 const RETENTION_MS = 90 * 86_400_000;
 const NOTHING = { events: 0, deliveries: 0 };
@@ -32,7 +33,7 @@ function dies(): never {
 /** Searches all steps, with the default retention. */
 export function stepsWithWork({ storage }: { readonly storage: Storage }, at?: Date): Promise<readonly CleanupStep[]> {
   const now = at && BigInt(at.getTime()) * 1000n;
-  return backendOf(storage).stepsWithWork({
+  return backendOf(storage).queries(cleanupQueries).stepsWithWork({
     steps: [...ERASURE_STEPS, ...EXPIRY_STEPS, "cancelStranded"],
     retentionMs: RETENTION_MS,
     firstRetainedId: firstRetainedId(RETENTION_MS, now),
@@ -90,12 +91,17 @@ export const pruneStepCases: Cases = {
   ...each(["unfinished", "cascading", "unlisted"] as const, (state) => ({
     [`an erasure that is ${state} is finished alone`]: async (given) => {
       const outbox = given.outbox([receiver(Changed, "crm", () => {})]);
-      const erasure = given.storage.operations.erasure!;
       const id = await change(outbox, "zoe");
-      await erasure.eraseEvents([id], undefined, state === "cascading" ? state : "unfinished");
-      if (state === "unlisted") await erasure.finishEvents([id], { key: "a digest", actor: null });
+      await given.storage.queries(erasureQueries).eraseEvents(
+        [id],
+        undefined,
+        state === "cascading" ? state : "unfinished",
+      );
+      if (state === "unlisted") {
+        await given.storage.queries(erasureQueries).finishEvents([id], { key: "a digest", actor: null });
+      }
       assert.deepEqual(await pruneOnly(state, given, outbox), NOTHING);
-      assert.deepEqual(await erasure.erasedEvents("finished", null, 2), [id]);
+      assert.deepEqual(await given.storage.queries(erasureQueries).erasedEvents("finished", null, 2), [id]);
     },
   })),
 
@@ -144,8 +150,7 @@ export const pruneStepCases: Cases = {
   },
 
   "a target's ended pause is deleted alone": async (given) => {
-    const { pauses } = backendOf(given.storage);
-    await pauses.compareAndSet({
+    await backendOf(given.storage).queries(pauseQueries).compareAndSet({
       scope: "receiver",
       name: targetKey("hooks", "a"),
       target: { receiverKey: "hooks", name: "a" },
@@ -159,7 +164,7 @@ export const pruneStepCases: Cases = {
       earlier: [],
     });
     await pruneOnly("pruneTargets", given, given.outbox([]));
-    assert.deepEqual((await pauses.read()).records, []);
+    assert.deepEqual((await backendOf(given.storage).queries(pauseQueries).read()).records, []);
   },
 
   "pauses are pruned whatever characters their reasons have": async (given) => {
@@ -171,7 +176,7 @@ export const pruneStepCases: Cases = {
     await pause(outbox, { lane: "default" }, options);
     for (const target of ["owed", "idle"]) await pause(outbox, { receiver: key, target }, options);
     await pruneOnly("pruneTargets", given, outbox, later({ hours: 2 }));
-    const { records } = await given.storage.pauses!.read();
+    const { records } = await given.storage.queries(pauseQueries).read();
     assert.deepEqual(records.map(({ target, name }) => target?.name ?? name), ["default", "owed"]);
     for (const { reason } of records) assert.equal(reason, "a\0 \\\0 \ufffd");
   },
@@ -192,7 +197,7 @@ export const pruneStepCases: Cases = {
     const longAgo = given.hasIntegerTimes ? "1000000" : "'2000-01-01'";
     await given.database.query(`update ${events} set recorded_at = ${longAgo} where id = '${cause}'`);
     await given.database.query(`update ${events} set causation_id = '${cause}' where id = '${effect}'`);
-    await given.storage.operations.erasure!.eraseEvents([cause], undefined, "cascading");
+    await given.storage.queries(erasureQueries).eraseEvents([cause], undefined, "cascading");
     assert.deepEqual(await pruneOnly("cascading", given, outbox), { events: 1, deliveries: 0 });
   },
 

@@ -16,6 +16,8 @@ import { drainOutbox } from "../../../../src/passes/drain_outbox.ts";
 import { type Cases, type Given, later, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order, OrderPlaced, StockReserved } from "../samples.ts";
 import { takeTime } from "../../../support/wait_for.ts";
+import { replayQueries } from "../../../../src/operations/replay/queries.ts";
+import { successQueries } from "../../../../src/storage/sql/queries/successes.ts";
 
 /** A fan-out of orders to these targets. */
 const partners = (...targets: string[]) => onOrder("partners", () => {}, { targets: () => targets });
@@ -196,13 +198,13 @@ export const replayCases: Cases = {
     const ids = await given.fire(outbox, order());
     await deliverPending(outbox);
     let owner: string | null | undefined;
-    const storage = given.changed({
+    const storage = given.changedQueries(replayQueries, {
       reopen: async (...reopening) => {
         // A concurrent replay wins, and a worker claims the row.
-        await given.storage.reopen(...reopening);
+        await given.storage.queries(replayQueries).reopen(...reopening);
         await given.steal("stock");
         owner = (await given.row()).claimedBy;
-        return await given.storage.reopen(...reopening);
+        return await given.storage.queries(replayQueries).reopen(...reopening);
       },
     });
     assert.deepEqual(await replayEvents(given.outbox([onOrder("stock")], { storage }), ids), { reopened: 0, added: 0 });
@@ -361,7 +363,7 @@ export const replayCases: Cases = {
     await deliverPending(outbox);
     const before = (await given.row()).completedAt;
     assert.deepEqual(await replayEvents(outbox, ids), { reopened: 1, added: 0 });
-    const { successes } = await given.storage.operations.lastSuccesses(["stock"]);
+    const { successes } = await given.storage.queries(successQueries).lastSuccesses(["stock"]);
     assert.deepEqual(successes, [{ receiverKey: "stock", succeededAt: before }]);
   },
 
@@ -408,11 +410,11 @@ export const replayCases: Cases = {
     const outbox = given.outbox([onOrder("stock")]);
     const ids = await given.fire(outbox, order());
     await deliverPending(outbox);
-    const storage = given.changed({
+    const storage = given.changedQueries(replayQueries, {
       reopen: async (...reopening) => {
         // Delete between the replay's read and its write.
         await query(`delete from ${table("events")}`);
-        return await given.storage.reopen(...reopening);
+        return await given.storage.queries(replayQueries).reopen(...reopening);
       },
     });
     const late = given.outbox([onOrder("stock"), onOrder("mail")], { storage });

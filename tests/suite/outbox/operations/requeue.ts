@@ -11,6 +11,7 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, rejection, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { requeueQueries } from "../../../../src/operations/requeue/queries.ts";
 
 /** A receiver whose deliveries die at once, of that error. */
 const dying = (key: string, error?: unknown) => failing(key, { maxAttempts: 1 }, error);
@@ -95,17 +96,13 @@ export const requeueCases: Cases = {
 
   "keeps a claim made between the read and the write": async (given) => {
     const [id] = await died(given, [dying("mail")]);
-    const { operations } = given.storage;
-    const storage = given.changed({
-      operations: Object.assign(Object.create(operations), {
-        ended: (...args: Parameters<typeof operations.ended>) => operations.ended(...args),
-        requeue: async (...args: Parameters<typeof operations.requeue>) => {
-          // A concurrent requeue wins, and a worker claims the row.
-          await operations.requeue([id!]);
-          await given.steal("mail");
-          return await operations.requeue(...args);
-        },
-      }),
+    const storage = given.changedQueries(requeueQueries, {
+      requeue: async (...args) => {
+        // A concurrent requeue wins, and a worker claims the row.
+        await given.storage.queries(requeueQueries).requeue([id!]);
+        await given.steal("mail");
+        return await given.storage.queries(requeueQueries).requeue(...args);
+      },
     });
     assert.deepEqual(await requeueDead(given.outbox([onOrder("mail")], { storage })), { requeued: 0 });
     assert.equal((await given.row()).claimedBy, "thief");

@@ -23,6 +23,8 @@ import { waitFor } from "../../../support/wait_for.ts";
 import { clocked } from "../clocked.ts";
 import { type Cases, type Given, upTo } from "../given.ts";
 import { failing, onOrder, order } from "../samples.ts";
+import { deliveryPageQueries } from "../../../../src/storage/sql/queries/delivery_pages.ts";
+import { requeueQueries } from "../../../../src/operations/requeue/queries.ts";
 
 const Keyed = event<{ n: number }>("accounts.changed", { key: () => "account-1" });
 
@@ -119,7 +121,8 @@ export const retryNowCases: Cases = {
     const { storage } = given;
     const { outbox, clock } = clocked(given, [onOrder("mail", () => {}, { due: { hours: 1 } })]);
     await given.fire(outbox, ...upTo(5).map(order));
-    const read = () => storage.operations.retryable!({ includeScheduled: true, limit: 10 }, clock.now());
+    const read = () =>
+      storage.queries(deliveryPageQueries).retryable({ includeScheduled: true, limit: 10 }, clock.now());
     const [running, parked, cancelled, rescheduled, waiting] = await read();
     const claims = await storage.claimOnly({
       worker: "w",
@@ -136,9 +139,12 @@ export const retryNowCases: Cases = {
     assert.deepEqual((await read()).map(({ id }) => id), [rescheduled!.id, waiting!.id]);
 
     const before = await given.rows();
-    assert.equal(await storage.operations.retry!([running!, before[1]!, cancelled!, rescheduled!], clock.now()), 0);
+    assert.equal(
+      await storage.queries(requeueQueries).retry([running!, before[1]!, cancelled!, rescheduled!], clock.now()),
+      0,
+    );
     clock.advance({ hours: 2 });
-    assert.equal(await storage.operations.retry!([waiting!], clock.now()), 0);
+    assert.equal(await storage.queries(requeueQueries).retry([waiting!], clock.now()), 0);
     assert.deepEqual(await given.rows(), before);
   },
 
@@ -232,7 +238,7 @@ export const retryNowCases: Cases = {
 
   "ends a relay's suspension of a lane": (given) => endsSuspension(given, true),
 
-  "rejects invalid options, and a storage that cannot retry": async (given) => {
+  "rejects invalid options": async (given) => {
     const outbox = given.outbox([failing("mail")]);
     await assert.rejects(retryNow(outbox, { receivers: ["mial"] }), RangeError);
     await assert.rejects(retryNow(outbox, { rate: 0 }), RangeError);
@@ -240,8 +246,6 @@ export const retryNowCases: Cases = {
       await assert.rejects(retryNow(outbox, options as never), TypeError);
     }
     await assert.rejects(retryNow(outbox, { signal: AbortSignal.abort(new Error("stop")) }), /stop/);
-    const storage = given.changed({ operations: {} as never, migrations: [] });
-    await assert.rejects(retryNow(given.outbox([], { storage })), /lacks operations\.retryable/);
   },
 
   "replaying events to one target leaves the other targets and receivers unchanged": async (given) => {

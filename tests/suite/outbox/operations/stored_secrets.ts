@@ -24,6 +24,9 @@ import { message, OrderPlaced as Consumed } from "../../consuming/samples.ts";
 import type { Cases, Given } from "../given.ts";
 import { order, OrderPlaced } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { messageQueries } from "../../../../src/operations/messages/queries.ts";
+import { attemptHistoryQueries } from "../../../../src/storage/sql/queries/attempt_history.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
 
 const TEXT = "GET https://ann:hush@crm.example/a?key=hush failed";
 const CLEANED = "GET https://crm.example/a?... failed";
@@ -52,14 +55,16 @@ async function failEverywhere(given: Given) {
 export const storedSecretCases: Cases = {
   "are not stored or logged for a delivery or a message": async (given) => {
     const { id } = await failEverywhere(given);
-    const { operations, inbox } = given.storage;
-    const [deliveries, dead] = [await given.rows(), await inbox.dead({ limit: 1 })];
+    const [deliveries, dead] = [await given.rows(), await given.storage.queries(messageQueries).dead({ limit: 1 })];
     assert.deepEqual(
       [...deliveries.map(({ lastError }) => lastError), dead[0]!.error],
       ["Error", "PermanentFailure", "PermanentFailure"]
         .map((name) => `${name}: ${CLEANED}\nCaused by: Error: postgres://db/shop is down`),
     );
-    const histories = [...(await operations.failuresOfEvent!(id)).values(), await operations.messageHistory!("m-1")];
+    const histories = [
+      ...(await given.storage.queries(attemptHistoryQueries).ofEvent(id)).values(),
+      await given.storage.queries(attemptHistoryQueries).ofMessage("m-1"),
+    ];
     assert.doesNotMatch(JSON.stringify(histories) + given.logs.everything, /hush/);
   },
 
@@ -75,7 +80,7 @@ export const storedSecretCases: Cases = {
     );
     await given.fire(outbox, order());
     await using _relay = await given.relay(outbox);
-    const heartbeats = async () => JSON.stringify(await given.storage.heartbeats!.read());
+    const heartbeats = async () => JSON.stringify(await given.storage.queries(heartbeatQueries).read());
     await waitFor(async () => /outages\\":\[\{/.test(await heartbeats()), { what: "the outage in a heartbeat" });
     await waitFor(async () => (await given.rows()).every(({ lastError }) => lastError), { what: "both errors" });
     const errors = (await given.rows()).map(({ lastError }) => lastError!);

@@ -49,7 +49,16 @@ export const workerCases: Cases = {
     assert.deepEqual(await states(), ["b true", "a false"]);
     await a![Symbol.asyncDispose]();
     assert.deepEqual(await listWorkers(outbox), [
-      { ...listed, worker: "b", lanes: [], consumer: null, topics: [], heartbeatAgeMs: 20_000, isLost: true },
+      {
+        ...listed,
+        publishing: 0,
+        worker: "b",
+        lanes: [],
+        consumer: null,
+        topics: [],
+        heartbeatAgeMs: 20_000,
+        isLost: true,
+      },
     ]);
   },
 };

@@ -16,6 +16,7 @@ import { clocked } from "../clocked.ts";
 import { type Cases, upTo } from "../given.ts";
 import { onOrder, order, OrderPlaced } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
+import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
 
 const Shipped = event<{ orderId: number; weight: string }>("orders.shipped", {
   version: 3,
@@ -240,7 +241,9 @@ export const publishingCases: Cases = {
     }
     isAway = false;
     await clock.step({ seconds: 30 });
-    await waitFor(async () => (await given.storage.health()).owed === 0, { what: "all to be published" });
+    await waitFor(async () => (await given.storage.queries(monitorQueries).health()).owed === 0, {
+      what: "all to be published",
+    });
     assert.deepEqual(await relay.stop().then(({ succeeded }) => succeeded), 20);
     assert.ok((await given.rows()).every(({ attempts }) => attempts === 1));
   }),

@@ -23,6 +23,8 @@ import { clocked } from "../clocked.ts";
 import type { Cases, Given } from "../given.ts";
 import { patientHealthApp } from "../../../support/health_app.ts";
 import { formatAge } from "../../../../src/util/duration.ts";
+import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
+import { checkQueries } from "../../../../src/operations/checks/queries.ts";
 
 const Keyed = event<{ orderId: number }>("keyed", { key: ({ orderId }) => String(orderId) });
 const onOrder = (key: string, handler: () => unknown = nothing, options: ReceiverOptions = {}) =>
@@ -121,8 +123,8 @@ export const stallCases: Cases = {
 
   "a wait under a table lock is logged as that, and not as a stall": async (given) => {
     const locks = [{ table: "history", blocksCheck: false, holder: "process 7" }];
-    const operations = { tableLocks: () => Promise.resolve(locks) } as never;
-    await using relay = await manualRelay(given, onOrder("mail"), { storage: given.changed({ operations }) });
+    const storage = given.changedQueries(checkQueries, { tableLocks: () => Promise.resolve(locks) });
+    await using relay = await manualRelay(given, onOrder("mail"), { storage });
     await relay.beat(8);
     locks.length = 0;
     await relay.beat(2);
@@ -168,7 +170,7 @@ export const stallCases: Cases = {
     await relay.beat();
     assert.match(await relay.check(), /^W007 info .*relay a: limited by rateLimit$/);
     await relay.heartbeat[Symbol.asyncDispose]();
-    assert.deepEqual(await given.storage.heartbeats!.read(), []);
+    assert.deepEqual(await given.storage.queries(heartbeatQueries).read(), []);
     assert.match(await relay.check(), /^W007 info .*limited by rateLimit$/);
   },
 
@@ -196,17 +198,17 @@ export const stallCases: Cases = {
   },
 
   "a lock that cannot be confirmed stops counting as recent": async (given) => {
-    const operations = {
-      ...given.storage.operations,
+    const queries = {
       tableLocks: () => Promise.resolve([{ table: "events", blocksCheck: false, holder: null }]),
     };
-    const { outbox, clock } = clocked(given, [], { storage: given.changed({ operations }) });
+    const storage = given.changedQueries(checkQueries, queries);
+    const { outbox, clock } = clocked(given, [], { storage });
     const locks = new LockMonitor(coreOf(outbox, "monitor it"));
     await locks.refresh();
     clock.advance({ minutes: 3 });
     await locks.refresh();
     assert.equal(locks.wasRecentlyLocked, true);
-    operations.tableLocks = () => Promise.reject(new Error("down"));
+    queries.tableLocks = () => Promise.reject(new Error("down"));
     clock.advance({ minutes: 3 });
     await locks.refresh();
     assert.deepEqual([locks.isLocked, locks.wasRecentlyLocked], [true, false]);
@@ -281,7 +283,7 @@ export const stallCases: Cases = {
     const storage = given.changed({ firstDue: () => Promise.reject(new Error("permission denied")) });
     await using relay = await manualRelay(given, onOrder("mail"), { storage });
     await relay.beat();
-    assert.equal((await given.storage.heartbeats!.read())!.length, 1);
+    assert.equal((await given.storage.queries(heartbeatQueries).read())!.length, 1);
     assert.match(await relay.check(), /^W003 .*$/);
   },
 
@@ -302,7 +304,7 @@ export const stallCases: Cases = {
   "a rejected heartbeat warns once, and is retried after five minutes": async (given) => {
     let writes = 0;
     const write = () => Promise.reject(Object.assign(new Error("denied"), { code: writes++ ? "42501" : "ECONNRESET" }));
-    const storage = given.changed({ heartbeats: { ...given.storage.heartbeats!, write } });
+    const storage = given.changedQueries(heartbeatQueries, { write });
     await using relay = await manualRelay(given, onOrder("mail"), { storage });
     await pause(relay.outbox, { receiver: "mail" });
     await relay.beat(16);
@@ -335,9 +337,10 @@ export const stallCases: Cases = {
   },
 
   "a heartbeat deletes only expired ones": async (given) => {
-    const heartbeats = given.storage.heartbeats!;
-    for (const second of [1n, 2n, 3n]) await heartbeats.write(`w${second}`, "{}", 1_500, second * 1_000_000n);
-    assert.deepEqual(await heartbeats.read(3_000_000n), [
+    for (const second of [1n, 2n, 3n]) {
+      await given.storage.queries(heartbeatQueries).write(`w${second}`, "{}", 1_500, second * 1_000_000n);
+    }
+    assert.deepEqual(await given.storage.queries(heartbeatQueries).read(3_000_000n), [
       { worker: "w2", ageMs: 1_000, report: "{}" },
       { worker: "w3", ageMs: 0, report: "{}" },
     ]);

@@ -4,6 +4,8 @@ import process from "node:process";
 import type { Outbox } from "../../../../mod.ts";
 import bind from "./function.ts";
 import type { Backend } from "../../../../src/storage/contract/backend.ts";
+import { cancellationQueries } from "../../../../src/storage/sql/queries/cancellation.ts";
+import { replayQueries } from "../../../../src/operations/replay/queries.ts";
 
 const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 
@@ -16,9 +18,11 @@ function pause<R>(result: R): R {
 }
 
 export default function outbox(storage: Backend): Outbox {
-  const { operations } = storage;
-  const [cancel, reopen] = [operations.cancel.bind(operations), storage.reopen.bind(storage)];
-  operations.cancel = (...args) => cancel(...args).then(pause);
-  storage.reopen = (...args) => reopen(...args).then(pause);
+  const [cancel, reopen] = [
+    storage.queries(cancellationQueries).cancel,
+    storage.queries(replayQueries).reopen,
+  ];
+  storage.queries(cancellationQueries).cancel = (...args) => cancel(...args).then(pause);
+  storage.queries(replayQueries).reopen = (...args) => reopen(...args).then(pause);
   return bind(storage);
 }

@@ -23,12 +23,11 @@ export interface RowsById {
 /** A row's id, and its new values by column name. */
 export type RowValues = { readonly id: bigint } & Readonly<Record<string, SqlValue>>;
 
-/**
- * Locks the rows that meet the condition, and returns their columns. Skips rows that another transaction has locked.
- */
+/** Locks the rows that meet the condition, and returns their columns. By default, skips those that are locked. */
 export async function lockRows<Row>(
   tx: MysqlSession,
   { table, alias, ids, where, columns }: RowsById & { readonly columns: ColumnsOf<Row> },
+  ifLocked: "skip" | "wait" = "skip",
 ): Promise<Row[]> {
   if (ids.length === 0) return [];
   const row = raw(alias);
@@ -38,7 +37,7 @@ export async function lockRows<Row>(
       select ${columns}
       from ${table} ${row} force index (primary)
       where ${row}.id in (${integers(ids)}) and ${where ?? true}
-      for update of ${row} skip locked`,
+      for update of ${row} ${raw(ifLocked === "skip" ? "skip locked" : "")}`,
     columns,
   });
 }

@@ -10,6 +10,8 @@
  * - `as materialized` runs a CTE once, and keeps the planner from merging it into the query that reads it.
  * - `ctid` is a row version's physical address. Finding a row again by it saves an index lookup.
  */
+import { raw, type Sql, sql } from "../../../sql/template.ts";
+import type { List } from "../../../sql/backend_queries/query.ts";
 
 /**
  * A limit that is not meant to be reached. The planner cannot see its value, and so cuts its row estimate to a tenth. A
@@ -39,4 +41,11 @@ export function withoutIndex(column: string): string {
 /** `column = value` for a join, written so that it is one index lookup for each value, never a hash or merge join. */
 export function equalsByIndex(column: string, value: string): string {
   return `${column} = any(array[${value}])`;
+}
+
+/** Whether a value is in a list. That is sent as JSON text, which every driver passes on unchanged. */
+export function isOneOf(expression: string | Sql, list: List, type: "text" | "bigint" | "uuid" = "text"): Sql {
+  return sql`${raw(expression)} = any(array(
+    select listed.item::${raw(type)} from json_array_elements_text(${JSON.stringify(list)}::json) listed(item)
+  ))`;
 }

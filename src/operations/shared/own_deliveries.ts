@@ -1,0 +1,83 @@
+/** Keeps a recovery operation that names no receiver away from other applications' deliveries on the same tables. */
+import { type Core, DEFAULT_APP } from "../../core.ts";
+import { describeOwner, readForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
+import { logger } from "../../util/log.ts";
+import { warnOnce } from "../../util/once.ts";
+import { overlaps, profilesIn, type StoredProfile } from "../../announcing/declarations.ts";
+import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+
+const log = logger(["operations"]);
+
+/** The filters by which a caller can ask for any application's deliveries. */
+export interface NamingFilters {
+  readonly receivers?: readonly string[];
+  readonly deliveryIds?: readonly string[];
+  readonly eventIds?: readonly string[];
+}
+
+/** Leaves other applications' deliveries out of the pages, unless the filters name them. */
+export async function* withoutForeignDeliveries<Row extends { readonly receiverKey: string }>(
+  core: Core,
+  operation: string,
+  pages: AsyncIterable<readonly Row[]>,
+  filters: NamingFilters,
+): AsyncGenerator<readonly Row[]> {
+  if (namesDeliveries(filters) || !standsForApplication(core)) return yield* pages;
+  let owners: ReadonlyMap<string, string> | undefined;
+  for await (const page of pages) {
+    const unlisted = new Set(page.map((row) => row.receiverKey).filter((key) => !core.registry.receivers.has(key)));
+    if (unlisted.size > 0) owners ??= await readForeignReceivers(core, "background");
+    const foreign = new Set(unlisted.values().filter((key) => owners!.has(key)));
+    for (const receiver of foreign) {
+      const app = owners!.get(receiver)!;
+      warnOnce(core, `${operation} of another app`, receiver, () => {
+        log.warn(
+          `did not ${operation} of receiver {receiver}, which belongs to ${describeOwner(app)}. To include them, ` +
+            "use that application's outbox, or give their ids",
+          { receiver, app },
+        );
+      });
+    }
+    yield page.filter((row) => !foreign.has(row.receiverKey));
+  }
+}
+
+/** The receivers of other applications that an operation with these filters must leave alone. */
+export async function receiversToSpare(
+  core: Core,
+  filters: NamingFilters,
+  within: StorageTransaction | undefined,
+): Promise<string[]> {
+  if (namesDeliveries(filters) || !standsForApplication(core)) return [];
+  const owners = await readForeignReceivers(core, "background", within);
+  return [...owners.keys()].filter((key) => !core.registry.receivers.has(key));
+}
+
+/** @throws {TypeError} if neither the outbox nor the filters say which of several applications is meant */
+export async function requireOneApplication(core: Core, operation: string, filters: NamingFilters): Promise<void> {
+  if (namesDeliveries(filters) || standsForApplication(core)) return;
+  const profiles = profilesIn(
+    await core.storage.queries(applicationQueries).declarations(),
+    await core.storage.queries(applicationQueries).lastAnnouncements("background"),
+  )
+    .filter(({ receivers }) => receivers.length > 0);
+  if (profiles.length === 0 || profiles.some((whole) => profiles.every((part) => mayBeOne(part, whole)))) return;
+  throw new TypeError(
+    `Cannot ${operation}: several applications use these tables; name the receivers, or use one application's outbox`,
+  );
+}
+
+function namesDeliveries({ receivers, deliveryIds, eventIds }: NamingFilters): boolean {
+  return (receivers ?? deliveryIds ?? eventIds) !== undefined;
+}
+
+/** False for the outbox of a command without a module. */
+function standsForApplication({ registry }: Core): boolean {
+  return registry.durableKeys.length > 0;
+}
+
+function mayBeOne(first: StoredProfile, second: StoredProfile): boolean {
+  if (first.app !== second.app) return overlaps(first, second);
+  return first.app !== DEFAULT_APP || first.events.some((event) => second.events.includes(event));
+}
