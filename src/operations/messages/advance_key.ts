@@ -1,4 +1,4 @@
-// Passes the turn among the messages of a key; `storage/contract/message_order.ts` describes how it is stored.
+// Passes the turn among the messages of a key; `storage/sql/queries/message_order.ts` describes how it is stored.
 //
 // Whatever ends a blocking message or adds a waiting one calls `advanceKey` after its commit. Of two that race, the later
 // sees both changes. If a process dies in between, `advanceStalledKeys` finds the key.

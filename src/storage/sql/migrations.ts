@@ -10,8 +10,8 @@ const log = logger(["storage"]);
 
 /**
  * The tables that record applied migrations. A release refuses to start if `migrations` lists one that it does not
- * know, but ignores unknown ones in `migrations_additive`, which 0.1.0 never reads. Older relays can therefore restart
- * during a rolling deploy and after a rollback.
+ * know, but ignores unknown ones in `migrations_additive`. Older relays can therefore restart during a rolling deploy
+ * and after a rollback.
  */
 export const MIGRATION_TABLES = ["migrations", "migrations_additive"] as const;
 

@@ -37,6 +37,8 @@ function folderOf(path: string): string {
 
 function mayImport(path: string, target: string): boolean {
   const [from, to] = [folderOf(path), folderOf(target)];
+  // `Backend.queries` hands each feature the runner, so the contract must name its type.
+  if (path === "src/storage/contract/backend.ts" && target === "src/storage/sql/runner.ts") return true;
   if (from === to || to === "util" || allowed.get(from)?.includes(to)) return true;
   return FOUNDATION.includes(to) && !/^(util|declaration|storage)/.test(from);
 }

@@ -29,9 +29,7 @@ export interface Explored {
 const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   "read-only queries": [
     "countReopen",
-    "countPrunable",
     "blocked",
-    "blocking",
     "nextMessage",
     "isJoined",
     "endedTransactions",
@@ -41,8 +39,6 @@ const LEFT_OUT: Readonly<Record<string, readonly string[]>> = {
   ],
   "diagnostics that no delivery depends on": ["writeHeartbeat", "removeHeartbeat", "readHeartbeats"],
   "replaces claim when there are very many receivers": ["claimOfMany"],
-  "a single autocommitted operator statement": ["unblock"],
-  "an operator statement that is alone in its transaction": ["dismiss"],
   "autocommitted, for rows created before their receiver became ordered": ["assignOrderKeys"],
   "terminates stalled sessions and writes nothing": ["endStalled", "endStalledMessages"],
   "the insert of reopen, under the same lock": ["addMissing"],

@@ -22,6 +22,7 @@ import { partnerMutants } from "./partners.ts";
 import { pauseMutants } from "./pauses.ts";
 import { pgPreparedMutants } from "./pg_prepared.ts";
 import { postgresMutants } from "./postgres.ts";
+import { operatorWriteMutants } from "./operator_writes.ts";
 import { previewMutants } from "./previews.ts";
 import { privacyMutants } from "./privacy.ts";
 import { progressMutants } from "./progress.ts";
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...mysqlFaultMutants,
   ...mysqlOperationMutants,
   ...mysqlTransactionMutants,
+  ...operatorWriteMutants,
   ...ruleMutants,
   ...cancellationMutants,
   ...catalogueMutants,

@@ -60,7 +60,12 @@ export const cancellationMutants: readonly Mutant[] = [
     ["a receiver does not cancel itself", "[...ownIds, ", "[", "cancels its own deliveries"],
   ]),
   ...mutantsOf("src/operations/replay/replay.ts", OUTBOX, [
-    ["a replay drops old requests", "await core.storage.operations.pruneCancellations()", "void 0", "can be replayed"],
+    [
+      "a replay drops old requests",
+      "await core.storage.queries(cancelQueries).pruneCancellations()",
+      "void 0",
+      "can be replayed",
+    ],
   ]),
   ...mutantsOf("src/storage/postgres/statements/cancellation.ts", POSTGRES, [
     ["Postgres: cancel keeps a live claim", "when locked.is_idle then", "when true then", KEEPS_CLAIM],

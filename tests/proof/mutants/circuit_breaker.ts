@@ -36,7 +36,7 @@ export const circuitBreakerMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/scheduler/scheduler.ts", CASES, [
     ["a target's probe needs a slot", " && !queue.probesTarget", "", "in a batch of its own"],
   ]),
-  ...mutantsOf("src/storage/sql/destinations.ts", CASES, [
+  ...mutantsOf("src/delivery/breaker/queries.ts", CASES, [
     ["a breaker probes only due rows", "and ${availableAt} <= ${db.clock(now)}", "", "newest due deliveries"],
     ["a breaker probes only heads of keys", "due.order_key is null or", "true or", "keeps the order of its key"],
     ["a breaker reads one target's successes", "and target = ${destination.target}", "", "another target's successes"],

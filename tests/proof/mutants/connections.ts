@@ -18,7 +18,7 @@ export const connectionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/contract/pool.ts", "tests/postgres/storage/shared_pool.slow.test.ts", [
     [
       "Connections: the budget belongs to the pool",
-      "pools.get(storage.capabilities)?.identity ?? ",
+      "storage.pool?.identity ?? ",
       "",
       "share a pool",
     ],

@@ -7,7 +7,6 @@ const MYSQL = "tests/mysql/consuming.test.ts";
 
 const HOLDS_BACK = "holds back its key, and only its key";
 const NOT_RESCHEDULED = "is not rescheduled";
-const NOT_UNBLOCKED = "is not unblocked";
 const REPLAYED = "replayed messages run one at a time";
 
 /** The statements that Postgres and SQLite write alike. */
@@ -15,12 +14,6 @@ function statementMutants(backend: string, test: string): Mutant[] {
   const named = (what: string) => `${backend}: ${what}`;
   return mutantsOf(`src/storage/${backend.toLowerCase()}/statements/messages.ts`, test, [
     [named("rescheduling compares the due time"), "= ${availableAt}", ">= ${availableAt}", NOT_RESCHEDULED],
-    [
-      named("a waiting message is not unblocked"),
-      "available_at <> ${waitsForKey}",
-      "available_at <= ${waitsForKey}",
-      NOT_UNBLOCKED,
-    ],
   ]);
 }
 
@@ -59,7 +52,6 @@ export const consumerMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/storage/mysql/statements/messages.ts", MYSQL, [
     ["MySQL: rescheduling compares the due time", "= ${availableAt}", ">= ${availableAt}", NOT_RESCHEDULED],
-    ["MySQL: a waiting message is not unblocked", "<> ${waitsForKey}", "<= ${waitsForKey}", NOT_UNBLOCKED],
     ["MySQL: a replayed message waits for its turn", "if(message.blocks_key,", "if(false,", REPLAYED],
   ]),
   ...mutantsOf("src/operations/messages/advance_key.ts", SQLITE, [

@@ -20,7 +20,7 @@ export const diagnosisMutants: readonly Mutant[] = [
       "a new receiver missed",
     ],
   ]),
-  ...mutantsOf("src/storage/sql/missed_events.ts", TEST, [
+  ...mutantsOf("src/operations/missed/queries.ts", TEST, [
     [
       "a receiver has not missed the events from before it was listed",
       " and fired.recorded_at > ${listedAt}",

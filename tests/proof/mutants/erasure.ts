@@ -6,7 +6,6 @@ const LOCKS = "tests/postgres/storage/erasure_locks.test.ts";
 const RUNNING = "a running delivery keeps its key";
 const LAPSED = "revoked once it lapses";
 const REOPENED = "an erased event is never owed again";
-const STRANDED = "a running delivery keeps its claim";
 const UNLISTED = "the only link to an unlisted event";
 
 /** The guards that make an erasure safe beside running work. */
@@ -53,9 +52,6 @@ export const erasureMutants: readonly Mutant[] = [
       LOCKS,
     ],
   ]),
-  ...mutantsOf("src/storage/postgres/statements/stranded.ts", POSTGRES, [
-    ["Postgres: a leased row without an event is kept", 'and ${hasNoLiveLease("stranded", now)}', "", STRANDED],
-  ]),
   ...mutantsOf("src/storage/sqlite/statements/erasure.ts", SQLITE, [
     ["SQLite: an erasure skips a leased row", 'and ${hasNoLiveLease("remaining", now)}', "", RUNNING],
     [
@@ -77,9 +73,6 @@ export const erasureMutants: readonly Mutant[] = [
       RUNNING,
     ],
   ]),
-  ...mutantsOf("src/storage/sqlite/statements/stranded.ts", SQLITE, [
-    ["SQLite: a leased row without an event is kept", 'and ${hasNoLiveLease("delivery", now)}', "", STRANDED],
-  ]),
   ...mutantsOf("src/operations/erase/erasure_run.ts", SQLITE, [
     ["maintenance records that effects are unreported", "hasEffects ? digests : undefined", "undefined", UNLISTED],
   ]),
@@ -91,8 +84,8 @@ export const erasureMutants: readonly Mutant[] = [
       "work that one step creates",
     ],
   ]),
-  ...mutantsOf("src/storage/sql/cleanup.ts", SQLITE, [
-    ["a prune runs a step whose probe is full", "count(*) = ${PROBED_ROWS} or", "", "work behind the probed rows"],
+  ...mutantsOf("src/operations/prune/cleanup_queries.ts", SQLITE, [
+    ["a prune runs a step whose probe is full", "count(*) = ${limit} or", "", "work behind the probed rows"],
   ]),
   ...mutantsOf("src/delivery/executor/decode.ts", SQLITE, [
     ["a claim cancels a row of an erased event", "isErased(event)", "false", "whose erasure left no request"],

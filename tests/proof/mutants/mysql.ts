@@ -123,14 +123,14 @@ export const mysqlMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/statements/fragments/rows.ts", RACES, [
     [
       "MySQL: rows are locked before they are written",
-      "for update of ${row} skip locked",
+      'for update of ${row} ${raw(ifLocked === "skip" ? "skip locked" : "")}',
       "",
       "two claims of a delivery",
     ],
     [
       "MySQL: locked rows are skipped",
-      "for update of ${row} skip locked",
-      "for update of ${row}",
+      '? "skip locked"',
+      '? ""',
       "two claims of a delivery",
     ],
   ]),

@@ -9,33 +9,8 @@ const MIGRATING = "tests/mysql/storage/migrating.test.ts";
 
 /** The locks and rechecks of MySQL's operations, pruning, erasure and inbox. */
 export const mysqlOperationMutants: readonly Mutant[] = [
-  ...mutantsOf("src/storage/mysql/statements/operations.ts", RACES, [
-    ["MySQL: a retry rechecks that its rows wait", "where: isWaiting,", "", "a retry and an early claim"],
-    [
-      "MySQL: a retry skips rescheduled rows",
-      "seenTimes.get(BigInt(id)) === availableAt",
-      "true",
-      "rescheduled after it was read",
-      OUTBOX,
-    ],
-  ]),
-  ...mutantsOf("src/storage/mysql/statements/blocked_keys.ts", RACES, [
-    ["MySQL: an unblocking locks its rows", "for update of delivery", "", "two unblockings"],
-    [
-      "MySQL: an unblocking rechecks its rows",
-      "where delivery.order_phase = 'blocking'",
-      "",
-      "two unblockings",
-    ],
-  ]),
   ...mutantsOf("src/storage/mysql/statements/reopen.ts", RACES, [
     ["MySQL: a replay locks its events", "for update of event", "", "two replays that add"],
-    [
-      "MySQL: a requeue rechecks its rows under the lock",
-      "(await findDead(tx)).filter(",
-      "ids.map((id) => ({ id, eventId: [...lockedEventIds][0]! })).filter(",
-      "two requeues",
-    ],
     [
       "MySQL: a dry run does not count a partly pruned event",
       'where ${isIntact("event")}`',
@@ -83,42 +58,6 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       "!withBusyKey.has(id)",
       "true",
       "a prune and a duplicate fire",
-    ],
-  ]),
-  ...mutantsOf("src/storage/mysql/statements/prune.ts", RACES, [
-    [
-      "MySQL: a prune rechecks its events under the lock",
-      'where ${isPrunable(tables, rule, "event", settings)}',
-      "",
-      "a prune and a requeue",
-    ],
-    [
-      "MySQL: a prune keeps owed deliveries",
-      "escapedSql`delivery.completed_at is null or",
-      "escapedSql`false or",
-      "keeps an event with owed deliveries",
-      SUITE,
-    ],
-    [
-      "MySQL: a prune keeps unsuccessful deliveries",
-      "delivery.status <> 'succeeded'",
-      "delivery.completed_at is null",
-      "a dead delivery keeps the event",
-      SUITE,
-    ],
-    [
-      "MySQL: a prune keeps a dead row that blocks its key",
-      "delivery.order_phase = 'blocking'",
-      "false",
-      "dead delivery that blocks its key",
-      OUTBOX,
-    ],
-    [
-      "MySQL: a prune keeps a delivery that has just died",
-      "delivery.status in ('dead', 'orphaned')",
-      "false",
-      "pruning after a late failure",
-      OUTBOX,
     ],
   ]),
   ...mutantsOf("src/storage/mysql/statements/prune_targets.ts", RACES, [
@@ -208,14 +147,6 @@ export const mysqlOperationMutants: readonly Mutant[] = [
       ERASURE,
     ],
   ]),
-  ...mutantsOf("src/storage/mysql/statements/stranded.ts", RACES, [
-    [
-      "MySQL: a row without an event is rechecked before it is cancelled",
-      "where: isCancellable,",
-      "",
-      "the cancel of a row without an event",
-    ],
-  ]),
   ...mutantsOf("src/storage/mysql/inbox.ts", RACES, [
     ["MySQL: message claims skip live leases", 'and ${hasNoLiveLease("message", at)}', "", "two claims of a message"],
     [
@@ -271,12 +202,6 @@ export const mysqlOperationMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/storage/mysql/statements/messages.ts", RACES, [
     ["MySQL: a reconciliation locks its rows", "${where}\n          for update", "${where}", "a reconciliation and"],
-    [
-      "MySQL: a reconciliation rechecks its rows",
-      `message.status = 'claimed' and \${hasNoLiveLease("message", clock(now))}`,
-      "true",
-      "a reconciliation and",
-    ],
     [
       "MySQL: dead messages are locked",
       "(${integers(ids)})\n      for update",

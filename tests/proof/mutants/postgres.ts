@@ -12,26 +12,6 @@ const cases = (methods: string) => `with pg ${methods} `;
 
 /** The fences and locks of Postgres's statements. */
 export const postgresMutants: readonly Mutant[] = [
-  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, OUTBOX, [
-    [
-      "Postgres: the default retention keeps dead deliveries",
-      "undelivered.status in ('dead', 'orphaned')",
-      "false",
-      "pruning undelivered work",
-    ],
-    [
-      "Postgres: pruning keeps a dead row that blocks its key",
-      " and not ${blocksKey(owed, eventId, settings.blockingReceivers)}",
-      "",
-      "dead delivery that blocks its key",
-    ],
-    [
-      "Postgres: pruning keeps a delivery that has just died",
-      " and not ${awaitsRepair(owed, eventId, settings)}",
-      "",
-      "pruning after a late failure",
-    ],
-  ]),
   ...mutantsOf(
     "src/storage/postgres/drivers/postgresjs/version3/query_patches.ts",
     "tests/postgres/storage/dropped_statements.test.ts",
@@ -384,22 +364,7 @@ export const postgresMutants: readonly Mutant[] = [
   ...mutantsOf("src/delivery/routing_batch.ts", INTAKE_BATCHES, [
     ["Postgres: a follower waits for its predecessor", "!ended.has(predecessorId)", "false", "is retried"],
   ]),
-  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
-    [
-      "Postgres: a requeue locks its events",
-      "for no key update`",
-      "`",
-      "is being requeued",
-      EVENT_LOCKS,
-    ],
-  ]),
   ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
-    [
-      "Postgres: a dry run counts no unsuccessful deliveries",
-      '${isPrunable(owed, "succeeded", "event.id", settings)}',
-      "true",
-      cases("prune"),
-    ],
     [
       "Postgres: a prune locks its events",
       "for update skip locked",
@@ -412,35 +377,6 @@ export const postgresMutants: readonly Mutant[] = [
       "for update",
       "does not wait",
       EVENT_LOCKS,
-    ],
-  ]),
-  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, SUITE, [
-    [
-      "Postgres: pruning keeps owed deliveries",
-      '${isNullWithoutIndex("delivery.completed_at")}',
-      "false",
-      cases("prune"),
-    ],
-    [
-      "Postgres: pruning keeps unsuccessful deliveries",
-      "return hasOnlySuccesses(owed, eventId)",
-      'return "true"',
-      cases("prune"),
-    ],
-  ]),
-  ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
-    [
-      "Postgres: pruning rechecks for blocked keys before deleting",
-      'from locked\n            where ${isPrunable(owed, rule, "locked.id", settings)}',
-      'from locked where ${isPrunable(owed, rule, "locked.id", { ...settings, blockingReceivers: "\'[]\'::json" })}',
-      "rechecks for a blocked key",
-      "tests/postgres/storage/pruning.slow.test.ts",
-    ],
-    [
-      "Postgres: pruning rechecks its candidates before deleting",
-      'from locked\n            where ${isPrunable(owed, rule, "locked.id", settings)}',
-      "from locked",
-      cases("prune races"),
     ],
   ]),
   ...mutantsOf("src/storage/postgres/migrations/001_tables.ts", SUITE, [

@@ -17,7 +17,7 @@ export const previewMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/requeue/unblock.ts", FORMS, [
     ["a confirmed unblock names its rows", "now(), ids)", "now())", "next dead delivery"],
   ]),
-  ...mutantsOf("src/storage/sql/prune.ts", FORMS, [
+  ...mutantsOf("src/operations/prune/queries.ts", FORMS, [
     ["a confirmed prune keeps other events", " || only?.(id, name) === false", "", "events that expire later"],
   ]),
 ];

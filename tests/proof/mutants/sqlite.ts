@@ -241,46 +241,12 @@ export const sqliteMutants: readonly Mutant[] = [
       cases("reopen"),
     ],
   ]),
-  ...mutantsOf(`${STATEMENTS}/operations.ts`, SUITE, [
-    [
-      "SQLite: requeue selects only dead rows",
-      "and delivery.status = 'dead'",
-      "",
-      cases("requeue"),
-    ],
-  ]),
   ...mutantsOf("src/storage/sqlite/migrations/001_tables.ts", SUITE, [
     [
       "SQLite: dedupe keys are unique",
       '"(name, dedupe_key) where dedupe_key is not null", "unique ")',
       '"(name, dedupe_key) where dedupe_key is not null")',
       cases("append"),
-    ],
-  ]),
-  ...mutantsOf(`${STATEMENTS}/fragments/retention.ts`, SUITE, [
-    ["SQLite: pruning keeps owed deliveries", "owed.completed_at is null", "false", cases("prune")],
-    ["SQLite: pruning keeps unsuccessful deliveries", "unsuccessful.status <> 'succeeded'", "false", cases("prune")],
-    [
-      "SQLite: pruning keeps a delivery that has just died",
-      " and not ${awaitsRepair(tables, eventId, settings)}",
-      "",
-      "pruning after a late failure",
-      "tests/core/outbox/virtual_time.test.ts",
-    ],
-  ]),
-  ...mutantsOf(`${STATEMENTS}/prune.ts`, SUITE, [
-    [
-      "SQLite: pruning rechecks for blocked keys before deleting",
-      'where ${isPrunable(tables, rule, "chosen.value", settings)}',
-      'where ${isPrunable(tables, rule, "chosen.value", { ...settings, blockingReceivers: "\'[]\'" })}',
-      "rechecks for a blocked key",
-      "tests/core/storage/sqlite/prune.test.ts",
-    ],
-    [
-      "SQLite: pruning rechecks its candidates before deleting",
-      'where ${isPrunable(tables, rule, "chosen.value", settings)}',
-      "",
-      cases("prune races"),
     ],
   ]),
   ...mutantsOf(`${STATEMENTS}/inbox.ts`, SUITE, [

@@ -47,6 +47,7 @@ export const orderedRaceCases: Cases = {
 
   "a replay gives no second message the turn while it is being passed": async (given) => {
     await receiveMessage(billing(given, () => Promise.reject(new PermanentFailure("a bug")), ordered), message());
+    await queueOfTwo(given);
     await comeDue(given);
     await given.storage.inbox.settle((await given.storage.inbox.claim(CLAIM))[0]!.fence, { kind: "processed" });
 
