@@ -15,7 +15,7 @@ import type { TxScope } from "../firing/transaction.ts";
 import type { EventRecord } from "../storage/contract/records.ts";
 import { ROUTER_BATCH_SIZE, ROUTER_KEY } from "../storage/contract/routing.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
-import { routingQueries } from "./routing_queries.ts";
+import { routingQueries } from "./fetcher/routing_queries.ts";
 
 /** Declares the router. */
 export function declareRouter(): Receiver {

@@ -8,7 +8,7 @@ import type { Core } from "../../core.ts";
 import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
 import { INTAKE_BATCH_SIZE, INTAKE_KEY, type IntakeDelivery } from "../../storage/contract/intake.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
-import { routingQueries, type UnroutedSearch } from "../routing_queries.ts";
+import { routingQueries, type UnroutedSearch } from "./routing_queries.ts";
 
 /** Options of {@linkcode withKeylessInOrder}. */
 export interface KeylessClaimOptions extends Pick<UnroutedSearch, "now" | "within"> {

@@ -2,7 +2,7 @@ import type { Core } from "../../core.ts";
 import { listedEventNames } from "../../storage/contract/applications.ts";
 import type { IntakeDelivery } from "../../storage/contract/intake.ts";
 import { ROUTER, ROUTER_BATCH_SIZE, ROUTER_KEY } from "../../storage/contract/routing.ts";
-import { routingQueries, type UnroutedDelivery, type UnroutedSearch } from "../routing_queries.ts";
+import { routingQueries, type UnroutedDelivery, type UnroutedSearch } from "./routing_queries.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { byId } from "../../storage/sql/claimed.ts";

@@ -11,7 +11,7 @@ import { isIntact } from "../../storage/sql/fragments.ts";
  * shorter. Retention counts from the fire, so a delivery that fails late could otherwise be deleted before anyone has
  * seen it. A dismissal starts this time again, so that it can be undone.
  */
-export const REPAIR_SECONDS = 7 * 86_400;
+const REPAIR_SECONDS = 7 * 86_400;
 
 /** What decides whether the default retention has ended. */
 export interface Retention {

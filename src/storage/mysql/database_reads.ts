@@ -1,17 +1,11 @@
 import { clock, escapedSql } from "./escaped_sql.ts";
 import type { Connections } from "./connection/connections.ts";
-import {
-  type DatabaseFacts,
-  type DatabaseReads,
-  MAX_ERRORS,
-  type StoredColumn,
-  type TableLock,
-} from "../sql/backend_queries/reads.ts";
+import { type DatabaseFacts, type DatabaseReads, MAX_ERRORS, type TableLock } from "../sql/backend_queries/reads.ts";
 import type { MysqlSession } from "./session.ts";
 import type { Instant } from "../../util/instant.ts";
 import { select } from "./select.ts";
 import { flag, instant, json, text } from "../sql/columns.ts";
-import { missingObjects, storedColumns } from "./inspect.ts";
+import { missingObjects } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
 import { tableLocks } from "./table_locks.ts";
 import type { FailureRecord } from "../contract/failures.ts";
@@ -46,10 +40,6 @@ export function mysqlReads(connections: Connections): DatabaseReads {
 
     async tableLocks(): Promise<TableLock[]> {
       return await tableLocks(onWorkPool("inspect the database"), tables.prefix);
-    },
-
-    async storedColumns(): Promise<StoredColumn[]> {
-      return await storedColumns(onWorkPool("inspect the database"), tables);
     },
 
     /** MySQL has no notification channel to test. */

@@ -1,15 +1,9 @@
 import type { Runner } from "../sql/runner.ts";
 import type { Connections } from "./connection/connections.ts";
 import type { Statements } from "./statements/statements.ts";
-import {
-  type DatabaseFacts,
-  type DatabaseReads,
-  MAX_ERRORS,
-  type StoredColumn,
-  type TableLock,
-} from "../sql/backend_queries/reads.ts";
+import { type DatabaseFacts, type DatabaseReads, MAX_ERRORS, type TableLock } from "../sql/backend_queries/reads.ts";
 import type { Instant } from "../../util/instant.ts";
-import { inspect, receivesNotifications, storedColumns } from "./inspect.ts";
+import { inspect, receivesNotifications } from "./inspect.ts";
 import { migrationsOf } from "./migrations/migrations.ts";
 import { tableLocks } from "./table_locks.ts";
 import { channelOf } from "./identifiers.ts";
@@ -34,10 +28,6 @@ export function postgresReads(
 
     async tableLocks(): Promise<TableLock[]> {
       return await tableLocks(runner, schema, migrationsOf(schema));
-    },
-
-    async storedColumns(): Promise<StoredColumn[]> {
-      return await storedColumns(runner, schema, migrationsOf(schema));
     },
 
     async receivesNotifications(withinMs: number): Promise<boolean | null> {

@@ -1,11 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
-import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
-import { text } from "../sql/columns.ts";
-import type { DatabaseFacts, StoredColumn } from "../sql/backend_queries/reads.ts";
-import { Reader } from "../sql/reader.ts";
-import type { Runner } from "../sql/runner.ts";
-import { sql } from "../sql/template.ts";
+import { expectedSchemaObjects } from "../sql/migrations.ts";
+import type { DatabaseFacts } from "../sql/backend_queries/reads.ts";
 import type { Migration } from "../contract/storage.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -58,37 +54,6 @@ export function expectedOf(migrations: readonly Migration[]): string[] {
     .filter(([, , columns]) => /(?<!constraint \w+ )primary key/.test(columns!))
     .map(([, table]) => `index ${table}_pkey`);
   return [...expectedSchemaObjects(migrations), ...namedKeys, ...unnamedKeys];
-}
-
-/**
- * Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema.
- */
-export async function storedColumns(
-  runner: Pick<Runner, "dialect" | "session">,
-  ownSchema: string,
-  migrations: readonly Migration[],
-): Promise<StoredColumn[]> {
-  const rows = await new Reader(runner, "inspect the database").rows({
-    sql: (columns) =>
-      sql`
-        select ${columns}
-        from pg_class
-        join pg_namespace on pg_namespace.oid = pg_class.relnamespace
-        join pg_attribute
-          on pg_attribute.attrelid = pg_class.oid and pg_attribute.attnum > 0 and not pg_attribute.attisdropped
-        where pg_class.relkind in ('r', 'p')
-          and not starts_with(pg_namespace.nspname, 'pg_') and pg_namespace.nspname <> 'information_schema'`,
-    columns: {
-      table: text("pg_class.oid::regclass::text"),
-      schema: text("pg_namespace.nspname"),
-      name: text("pg_class.relname"),
-      column: text("pg_attribute.attname"),
-    },
-  });
-  const created = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES];
-  return rows.map(({ table, schema, name, column }) => (
-    { table, column, outboxTable: schema === ownSchema && created.includes(name) ? name : null }
-  ));
 }
 
 /** Tests whether notifications arrive. A pooler in transaction mode accepts LISTEN but delivers nothing. */

@@ -1,14 +1,8 @@
 import type { Database } from "./connection/database.ts";
-import {
-  type DatabaseFacts,
-  type DatabaseReads,
-  MAX_ERRORS,
-  type StoredColumn,
-  type TableLock,
-} from "../sql/backend_queries/reads.ts";
+import { type DatabaseFacts, type DatabaseReads, MAX_ERRORS, type TableLock } from "../sql/backend_queries/reads.ts";
 import type { SqliteStatement } from "./statements/statement.ts";
 import type { Instant } from "../../util/instant.ts";
-import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
+import { expectedSchemaObjects } from "../sql/migrations.ts";
 import type { FailureRecord } from "../contract/failures.ts";
 import { idCursor } from "../contract/keys.ts";
 
@@ -45,16 +39,6 @@ export function sqliteReads(database: Database<unknown>): DatabaseReads {
     /** SQLite has no locks on tables. */
     tableLocks(): Promise<TableLock[]> {
       return Promise.resolve([]);
-    },
-
-    async storedColumns(): Promise<StoredColumn[]> {
-      const { sql, migrations, prefix } = database;
-      const created = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES.map((name) => prefix + name)];
-      return (await run(sql.schemaObjects, {})).flatMap(({ label }) => {
-        const [, table, column] = /^column (?!sqlite_|libsql_)(.+)\.(.*)$/s.exec(label) ?? [];
-        if (table === undefined) return [];
-        return { table, column: column!, outboxTable: created.includes(table) ? table.slice(prefix.length) : null };
-      });
     },
 
     // SQLite has no notification channel to test.

@@ -6,7 +6,7 @@ import { coreOf } from "../../../src/core.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
-import { routingQueries } from "../../../src/delivery/routing_queries.ts";
+import { routingQueries } from "../../../src/delivery/fetcher/routing_queries.ts";
 
 const BACKLOG = 2000;
 /** Long keys make their index deeper than the target's queue, and so less attractive to the planner. */

@@ -28,7 +28,7 @@ async function checkArguments(storage: Backend): Promise<void> {
   const ended = await storage.queries(deliveryPageQueries).ended({ status: "dead", deliveryIds, limit: 10 });
   assert.deepEqual(ended.map(({ id }) => id), [fence.id]);
   assert.deepEqual(await storage.queries(lookupQueries).unknownDeliveries(deliveryIds), MALFORMED);
-  assert.deepEqual(await storage.queries(sharedQueries).countByStatus({ deliveryIds }), [["dead", 1]]);
+  assert.deepEqual(await storage.queries(sharedQueries).countByStatus({ deliveryIds }), [{ status: "dead", count: 1 }]);
   assert.equal(await storage.queries(messageQueries).replay(MALFORMED), 0);
   assert.equal(await storage.queries(messageQueries).deadContent("x"), null);
 }

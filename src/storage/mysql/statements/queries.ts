@@ -3,12 +3,11 @@ import type { EventRecord } from "../../contract/records.ts";
 import { eventColumns, instant, nullable, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS, type OutboxQueries } from "../../sql/backend_queries/outbox.ts";
 import type { MysqlTables } from "../identifiers.ts";
-import { select, selectUnion } from "../select.ts";
+import { type Select, select, selectUnion } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
 import { clock, escapedSql, micros, raw, type SqlText, when } from "../escaped_sql.ts";
 import { listedEvents } from "./fragments/lists.ts";
 import { deleteRows, idsOf, lockRows, updateRows, writeRows } from "./fragments/rows.ts";
-import { receiversWithOrphans } from "./orphans.ts";
 import { keepsItsTime } from "../../contract/applications.ts";
 
 const ANNOUNCEMENT_RETENTION_MS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000;
@@ -193,5 +192,21 @@ export function outboxStatements(tables: MysqlTables): MysqlQueries<OutboxQuerie
         return locked;
       });
     },
+  };
+}
+
+/** Selects those of the receivers that have an orphaned delivery. Locks nothing. */
+function receiversWithOrphans(
+  { deliveries }: MysqlTables,
+  receiverKeys: readonly string[],
+): Select<{ receiverWithOrphans: string | null }> {
+  return {
+    sql: (columns) =>
+      escapedSql`
+      select ${columns}
+      from ${deliveries} orphan force index (queue)
+      where orphan.phase = 'orphaned' and orphan.receiver_key in (${receiverKeys})
+      group by orphan.phase, orphan.receiver_key`,
+    columns: { receiverWithOrphans: text("orphan.receiver_key") },
   };
 }

@@ -5,7 +5,6 @@ import { eventColumns, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
 import { equalsByIndex, LOW_ROW_ESTIMATE } from "./fragments/planner.ts";
-import { hasOrphans } from "./orphans.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 
@@ -164,4 +163,17 @@ export function queryStatements(owed: string) {
         returning 1`,
     }),
   } satisfies SomeStatements;
+}
+
+/** Whether a receiver has an orphaned delivery. The order keeps the lookup on the index `deliveries_ended`. */
+function hasOrphans(owed: string, receiverKey: string): string {
+  return `(
+    select true
+    from ${owed}.deliveries orphan
+    where ${equalsByIndex("orphan.receiver_key", receiverKey)}
+      and ${equalsByIndex("orphan.status", "'orphaned'")}
+      and orphan.completed_at is not null
+    order by orphan.receiver_key, orphan.status, orphan.id
+    limit 1
+  ) is not null`;
 }

@@ -7,8 +7,6 @@ export interface DatabaseReads {
   inspect(now?: Instant): Promise<DatabaseFacts>;
   /** Lists the locked tables without waiting for them. Works before migrating. SQLite has no such locks. */
   tableLocks(): Promise<TableLock[]>;
-  /** Lists the columns of all tables in the database, except the system's. */
-  storedColumns(): Promise<StoredColumn[]>;
   /** Whether a test notification arrives in time. Null if the backend does not notify through the database. */
   receivesNotifications(withinMs: number): Promise<boolean | null>;
   /** The attempt histories of an event's deliveries, by delivery id. With `deliveryId`, may omit all others. */
@@ -74,12 +72,4 @@ export interface TableLock {
   readonly blocksCheck: boolean;
   /** The session that holds or has requested it; null if unknown. */
   readonly holder: string | null;
-}
-
-/** A column of a table in the database. */
-export interface StoredColumn {
-  readonly table: string;
-  readonly column: string;
-  /** The table's name without schema or prefix if this outbox's migrations create it, or else null. */
-  readonly outboxTable: string | null;
 }

@@ -3,10 +3,10 @@ import { type Declaration, keepsItsTime } from "../../contract/applications.ts";
 import { eventColumns, nullable, text } from "../../sql/columns.ts";
 import { ANNOUNCEMENT_RETENTION_DAYS } from "../../sql/backend_queries/outbox.ts";
 import { optional, variants } from "../../sql/statement.ts";
-import { hasOrphans } from "./orphans.ts";
 import * as parameter from "./parameter.ts";
 import { type SomeStatements, statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
+import { HAS_ENDED } from "./fragments/deliveries.ts";
 
 const ANNOUNCEMENT_RETENTION_MICROS = ANNOUNCEMENT_RETENTION_DAYS * 86_400_000_000;
 
@@ -110,4 +110,12 @@ export function queryStatements(tables: Tables) {
         where not ${keepsItsTime("existing")} or existing.definition <> excluded.definition`,
     }),
   } satisfies SomeStatements;
+}
+
+/** Whether a receiver has an orphaned delivery. */
+function hasOrphans({ deliveries, endedIndex }: Tables, receiverKey: string): string {
+  return `exists (
+    select 1 from ${deliveries} ended indexed by ${endedIndex}
+    where ${HAS_ENDED} and ended.receiver_key = ${receiverKey} and ended.status = 'orphaned'
+  )`;
 }

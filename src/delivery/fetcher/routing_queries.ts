@@ -1,13 +1,13 @@
-import { joined, raw, type Sql, sql } from "../storage/sql/template.ts";
-import type { Instant } from "../util/instant.ts";
-import type { StorageTransaction } from "../storage/contract/transaction.ts";
-import type { Runner } from "../storage/sql/runner.ts";
-import { Reader } from "../storage/sql/reader.ts";
-import { targetDigest } from "../storage/contract/keys.ts";
-import { ROUTER_KEY } from "../storage/contract/routing.ts";
-import { INTAKE_KEY } from "../storage/contract/intake.ts";
-import { ALL_EVENTS, eventColumnOf } from "../storage/sql/fragments.ts";
-import { type ColumnsOf, flag, instant, nullable, text } from "../storage/sql/columns.ts";
+import { joined, raw, type Sql, sql } from "../../storage/sql/template.ts";
+import type { Instant } from "../../util/instant.ts";
+import type { StorageTransaction } from "../../storage/contract/transaction.ts";
+import type { Runner } from "../../storage/sql/runner.ts";
+import { Reader } from "../../storage/sql/reader.ts";
+import { targetDigest } from "../../storage/contract/keys.ts";
+import { ROUTER_KEY } from "../../storage/contract/routing.ts";
+import { INTAKE_KEY } from "../../storage/contract/intake.ts";
+import { ALL_EVENTS, eventColumnOf } from "../../storage/sql/fragments.ts";
+import { type ColumnsOf, flag, instant, nullable, text } from "../../storage/sql/columns.ts";
 
 /** Each event name is a branch of a union, and SQLite limits their number. */
 const NAMES_PER_READ = 50;
