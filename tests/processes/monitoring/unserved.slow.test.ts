@@ -2,6 +2,8 @@ import { describe } from "node:test";
 import { event, fire, type Outbox, pause, PermanentFailure, receiver, RetryAfter } from "../../../mod.ts";
 import { itInVirtualTime } from "../../support/virtual_time.ts";
 import { Deployment } from "./deployment.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Placed = event<number>("orders.placed");
 const stock = receiver(Placed, "stock", () => {});
@@ -49,8 +51,9 @@ function breakCalls({ storage }: Outbox, how: "fails" | "hangs", ...calls: strin
   const repair = new DisposableStack();
   repair.defer(repaired.resolve);
   for (const call of calls) {
-    repair.adopt(Reflect.get(storage, call), (original) => Reflect.set(storage, call, original));
-    Reflect.set(storage, call, async () => {
+    const owner = call === "health" ? backendOf(storage).queries(monitorQueries) : storage;
+    repair.adopt(Reflect.get(owner, call), (original) => Reflect.set(owner, call, original));
+    Reflect.set(owner, call, async () => {
       if (how === "hangs") await repaired.promise;
       throw new Error("The database is broken");
     });

@@ -23,6 +23,7 @@ import { missedEventQueries } from "../../../src/operations/missed/queries.ts";
 import { erasureQueries } from "../../../src/operations/erase/queries.ts";
 import { NO_STANDBY } from "../../../src/storage/contract/standby.ts";
 import { settleThenClaim } from "../../../src/storage/sql/storage.ts";
+import { eventLogQueries } from "../../../src/storage/sql/queries/event_log.ts";
 
 /** How long a due row gives its order key priority over the scan, in microseconds. */
 const RECENTLY_DUE = 10_000_000;
@@ -400,6 +401,7 @@ export function memoryStorage(): Backend {
         lastSuccesses: (_, now) => Promise.resolve({ now: now!, successes: [] }),
       }),
       fake(monitorQueries, {
+        // Pausing reads only the receivers' counts.
         health(at) {
           const rest = { scheduled: 0, lapsed: 0, dead: 0, orphaned: 0, oldestOwedSince: null };
           const counts = (keys: string[]) => ({
@@ -419,6 +421,7 @@ export function memoryStorage(): Backend {
       fake(breakerQueries, { newestDue: none, countFailing: zero, newestOutcomes: none }),
       fake(checkQueries, { tableLocks: none }),
       fake(missedEventQueries, { coverage: none, find: none }),
+      fake(eventLogQueries, { headers: none, windowEnd: none }),
       fake(erasureQueries, { erasedEvents: none }),
     ),
     failover: { isReadOnly: () => Promise.resolve(false), onError() {} },
@@ -545,7 +548,6 @@ export function memoryStorage(): Backend {
       const row = table.get(deliveryId ?? unsupported("findDeliveries without an id"));
       return Promise.resolve(row ? [recordOf(row, timeOf(at))] : []);
     },
-    // Pausing reads only the receivers' counts.
   };
   return storage as Backend;
 }

@@ -157,6 +157,7 @@ export class Process {
     return wrap(storage, "", {
       // Calls never overlap, so one connection serves any concurrency.
       capabilities: { singleWriter: storage.capabilities.singleWriter, maxConcurrency: 1000 },
+      queries: (build) => wrap(storage.queries(build) as object, `${build.name}.`) as never,
       wake: () => Promise.resolve(listeners.forEach((notify) => notify())),
       listen: (onWake) => Promise.resolve(void listeners.push(AsyncLocalStorage.bind(() => setTimeout(onWake, 1)))),
     });

@@ -42,8 +42,8 @@ export function eventLogQueries(runner: Runner) {
      * Finds where a window of `size` events ends, so that a long search can be split into bounded queries. Returns the
      * ids at positions `size` and `size + 1` of the range, counted from 1, as far as they exist.
      *
-     * The offset is hidden from the planner, which
-     * would sort the whole range whenever outdated statistics make it look smaller than the offset.
+     * The offset is hidden from the planner, which would sort the whole range whenever outdated statistics make it look
+     * smaller than the offset.
      */
     async windowEnd(range: EventRange, size: number): Promise<string[]> {
       const events = await reader.rows({

@@ -18,7 +18,6 @@ const VERBS = [
   "announce",
   "releaseUnknown",
   "wake",
-  "health",
 ];
 
 /** A storage that records how many rows each claim took. The relay may release them before a test can look. */
