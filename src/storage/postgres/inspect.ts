@@ -1,12 +1,7 @@
 import type { Instant } from "../../util/instant.ts";
 import { DatabaseUnreachable } from "../../errors.ts";
-import { expectedSchemaObjects, MIGRATION_TABLES, tablesCreatedBy } from "../sql/migrations.ts";
-import { text } from "../sql/columns.ts";
-import type { StoredColumn } from "../sql/foreign_data.ts";
-import { Reader } from "../sql/reader.ts";
-import type { Runner } from "../sql/runner.ts";
-import { sql } from "../sql/template.ts";
-import type { Inspection } from "../contract/operations.ts";
+import { expectedSchemaObjects } from "../sql/migrations.ts";
+import type { DatabaseFacts } from "../sql/backend_queries/reads.ts";
 import type { Migration } from "../contract/storage.ts";
 import type { Run } from "./drivers/client.ts";
 import type { Connections } from "./connection/connections.ts";
@@ -23,7 +18,7 @@ export async function inspect(
   schema: string,
   migrations: readonly Migration[],
   now: Instant | undefined,
-): Promise<Omit<Inspection, "owed" | "announced">> {
+): Promise<DatabaseFacts> {
   const run: Run = (statement, parameters) =>
     connections.onWorkPool("inspect the database", statement, parameters, connections.longTimeoutMs);
   const [server] = await query(run, statements.currentTime, { now });
@@ -34,9 +29,11 @@ export async function inspect(
 
   const expected = expectedOf(migrations);
   const existing = new Set(objects.map(({ label }) => label));
+  const missing = expected.filter((label) => !existing.has(label));
   return {
     now: server!.now,
-    missing: expected.filter((label) => !existing.has(label)),
+    missing,
+    canReadQueues: !missing.some((part) => /^(table|column) (deliveries|events|receivers)\b/.test(part)),
     invalidIndexes: objects.filter(({ isUsable }) => !isUsable).map(({ label }) => label.replace("index ", "")).sort(),
     withoutReplicaIdentity: withoutReplicaIdentity
       // The schema may also hold the application's tables.
@@ -57,37 +54,6 @@ export function expectedOf(migrations: readonly Migration[]): string[] {
     .filter(([, , columns]) => /(?<!constraint \w+ )primary key/.test(columns!))
     .map(([, table]) => `index ${table}_pkey`);
   return [...expectedSchemaObjects(migrations), ...namedKeys, ...unnamedKeys];
-}
-
-/**
- * Lists the columns of the tables in all schemas. A table that the search path does not find is named with its schema.
- */
-export async function storedColumns(
-  runner: Runner,
-  ownSchema: string,
-  migrations: readonly Migration[],
-): Promise<StoredColumn[]> {
-  const rows = await new Reader(runner, "inspect the database").rows({
-    sql: (columns) =>
-      sql`
-        select ${columns}
-        from pg_class
-        join pg_namespace on pg_namespace.oid = pg_class.relnamespace
-        join pg_attribute
-          on pg_attribute.attrelid = pg_class.oid and pg_attribute.attnum > 0 and not pg_attribute.attisdropped
-        where pg_class.relkind in ('r', 'p')
-          and not starts_with(pg_namespace.nspname, 'pg_') and pg_namespace.nspname <> 'information_schema'`,
-    columns: {
-      table: text("pg_class.oid::regclass::text"),
-      schema: text("pg_namespace.nspname"),
-      name: text("pg_class.relname"),
-      column: text("pg_attribute.attname"),
-    },
-  });
-  const created = [...tablesCreatedBy(migrations), ...MIGRATION_TABLES];
-  return rows.map(({ table, schema, name, column }) => (
-    { table, column, outboxTable: schema === ownSchema && created.includes(name) ? name : null }
-  ));
 }
 
 /** Tests whether notifications arrive. A pooler in transaction mode accepts LISTEN but delivers nothing. */

@@ -12,6 +12,7 @@ import { type PostgresJsVersion, postgresJsVersions } from "../../support/postgr
 import { startPgbouncer } from "../../support/pgbouncer.ts";
 import { startRelay } from "../../support/relay.ts";
 import { waitFor } from "../../support/wait_for.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const { version, url } = postgresUrls().at(-1)!;
 
@@ -32,7 +33,7 @@ const byFactory = (version: PostgresJsVersion): Way => (url, schema) => ({
 
 const byClient = (version: PostgresJsVersion): Way => (url, schema) => {
   const sql = postgresJsVersions[version](url, { max: 4, onnotice: () => {}, prepare: false });
-  return { storage: postgresStorage(sql, { schema, prepare: false }), close: () => sql.end({ timeout: 1 }) };
+  return { storage: backendOf(postgresStorage(sql, { schema, prepare: false })), close: () => sql.end({ timeout: 1 }) };
 };
 
 const ways: Record<string, Way> = {
@@ -46,7 +47,7 @@ const ways: Record<string, Way> = {
   "a client of postgres.js 4 with prepare: false": byClient("postgres.js 4"),
   "a pool of pg": (url, schema) => {
     const pool = new Pool({ connectionString: url, max: 4 });
-    return { storage: postgresStorage(pool, { schema }), close: () => pool.end() };
+    return { storage: backendOf(postgresStorage(pool, { schema })), close: () => pool.end() };
   },
 };
 
@@ -95,7 +96,7 @@ for (const ignored of ["extra_float_digits", "extra_float_digits, options"]) {
           await waitFor(() => deaf().length > 0, { what: "the warning" });
           const texts = Object.values(hostileTexts);
           const ids = await outbox.transaction((tx) => fireAll(tx, texts.map((text) => Placed({ text }))));
-          await waitFor(async () => (await storage.health()).owed === 0, {
+          await waitFor(async () => (await storage.queries(monitorQueries).health()).owed === 0, {
             what: "all to be paid",
           });
           assert.deepEqual([...ran].sort(), [...texts].sort());

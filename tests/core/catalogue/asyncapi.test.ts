@@ -18,6 +18,7 @@ import { outbox as shop } from "../../../examples/shop/outbox.ts";
 import { catalogueOf } from "../../../src/catalogue/catalogue.ts";
 import { buildRegistry } from "../../../src/declaration/registry.ts";
 import specs from "@asyncapi/specs";
+import { isBackend } from "../../../src/storage/contract/backend.ts";
 
 interface Document {
   readonly channels: Record<string, { address: string; messages: Record<string, { name: string }> }>;
@@ -66,7 +67,7 @@ describe("the catalogue as AsyncAPI 3.0", () => {
   });
 
   it("is valid for the example shop", () => {
-    const storage = { claim: nothing, close: nothing } as unknown as Storage;
+    const storage = { [isBackend]: true } as unknown as Storage;
     assertValid(JSON.parse(renderCatalogue(catalogue(shop(storage)), "asyncapi")));
   });
 
@@ -141,7 +142,7 @@ describe("rendering the catalogue", () => {
 
   it("does not query the storage", () => {
     const storage = new Proxy({} as Storage, {
-      get: (_, verb) => verb === "claim" ? nothing : assert.fail(`It asked for ${String(verb)}`),
+      get: (_, verb) => verb === isBackend || assert.fail(`It asked for ${String(verb)}`),
     });
     // Building an outbox may look at it; the catalogue may not.
     const { receivers } = { receivers: [receiver(event("a"), "b", nothing)] };

@@ -17,6 +17,8 @@ import { sqliteStorage } from "../../../src/storage/sqlite/builtin.ts";
 import { takeTime, turn, waitFor } from "../../support/wait_for.ts";
 import { followVirtualTime, itInVirtualTime } from "../../support/virtual_time.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { heartbeatQueries } from "../../../src/storage/sql/queries/heartbeats.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 const Placed = event<string>("orders.placed");
 const Shipped = event<string>("orders.shipped");
@@ -84,25 +86,12 @@ describe("a relay with one slot", () => {
 });
 
 describe("a target that has all but the reserve of its receiver's concurrency", () => {
-  itInVirtualTime("is not claimed again and again from a storage that cannot claim by target", async () => {
-    const handler = blocking();
-    await using app = await given([receiver(Placed, "book", handler.handle, { targets, concurrency: 2 })]);
-    using _ = handler;
-    backendOf(app.storage).targets!.isIndexed = () => Promise.resolve(false);
-    await app.fire(Placed("a1"), Placed("a2"));
-    app.startRelay();
-    await waitFor(() => app.counts.releases > 0, { what: "the surplus" });
-    await waitFor(() => handler.started.length > 0, { what: "the first delivery" });
-    await takeTime(100);
-    assert.deepEqual([handler.started, app.counts.releases], [["a1"], 1]);
-  });
-
   itInVirtualTime("is claimed when its eager delivery ends", async () => {
     const handler = blocking();
     const book = receiver(Placed, "book", handler.handle, { targets, concurrency: 2, eager: true });
     await using app = await given([book]);
     // Eager delivery keeps the reserve only while a relay runs.
-    await backendOf(app.storage).heartbeats!.write(
+    await backendOf(app.storage).queries(heartbeatQueries).write(
       "other",
       JSON.stringify({ kind: "relay", receivers: ["book"] }),
       60_000,
@@ -174,7 +163,9 @@ describe("a delivery that has a slot, but waits until outcomes can be recorded a
     throttled.resolve();
     await turn();
     repair.dispose();
-    await waitFor(async () => (await backendOf(app.storage).health()).claimed === 0, { what: "the claims to end" });
+    await waitFor(async () => (await backendOf(app.storage).queries(monitorQueries).health()).claimed === 0, {
+      what: "the claims to end",
+    });
     assert.equal(started.includes("waits"), false);
   });
 });

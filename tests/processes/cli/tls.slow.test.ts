@@ -73,8 +73,8 @@ describe("connecting to a Postgres server with TLS", () => {
 
   const urlOf = (query: string, authority = "postgres@localhost") =>
     `postgres://${authority}:${server.port}/postgres?${query.replaceAll("$", server.folder)}`;
-  const onVersion4 = (url: string) => postgresStorage(url, { driver: postgresJsVersions["postgres.js 4"] });
-  const command = async (url: string) => (await openStorage(url)).storage;
+  const onVersion4 = (url: string) => backendOf(postgresStorage(url, { driver: postgresJsVersions["postgres.js 4"] }));
+  const command = async (url: string) => backendOf((await openStorage(url)).storage);
 
   /** How the server sees the session, or the error that the command would print. */
   async function outcome(
@@ -133,7 +133,7 @@ describe("connecting to a Postgres server with TLS", () => {
       ["", "PGSSLMODE=require", /Cannot use PGSSLMODE/],
       ["sslrootcert=$/ca.crt", "", /Cannot use sslrootcert/],
     ],
-    (url) => postgresStorage(({ max }) => postgres(url, { max })),
+    (url) => backendOf(postgresStorage(({ max }) => postgres(url, { max }))),
   );
 
   it("warns about a client that ignores a setting and cannot be reconfigured", async () => {

@@ -10,7 +10,6 @@ import {
   receiver,
   RetryAfter,
   runConsumer,
-  type Storage,
 } from "../../../mod.ts";
 import { takeTime, waitFor } from "../../support/wait_for.ts";
 import { aboutTime } from "../outbox/timing.ts";
@@ -18,9 +17,11 @@ import { billing, type Cases, comeDue, inbox as inboxRows, noting, rejection, st
 import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
 import { done, quick, type Running, start } from "./worker.ts";
+import type { Backend } from "../../../src/storage/contract/backend.ts";
+import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
 
 /** Parks messages as due, in this order. */
-async function park({ inbox }: Storage, messages: readonly IncomingMessage[]): Promise<void> {
+async function park({ inbox }: Backend, messages: readonly IncomingMessage[]): Promise<void> {
   for (const each of messages) {
     const messageId: string = JSON.parse(new TextDecoder().decode(each.body)).event_id;
     const row = { ...each, consumer: "billing", messageId, version: 1 };
@@ -188,7 +189,7 @@ export const runningCases: Cases = {
     });
     await using _ = await start(two, source);
     assert.deepEqual([...source.queues.keys()], ["search.order.placed", "search.order.shipped"]);
-    const seen = await given.storage.inbox.seen();
+    const seen = await given.storage.queries(monitorQueries).seenConsumers();
     assert.deepEqual(seen.map(({ consumer, topic, version }) => [consumer, topic, version]), [
       ["search", "order.placed", 1],
       ["search", "order.shipped", 1],
