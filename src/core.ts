@@ -31,21 +31,31 @@ export interface EagerDelivery {
   readonly claim: (eventIds: readonly string[], receiverKeys: readonly string[]) => Promise<() => Promise<void>>;
 }
 
-/** The internal state of an outbox, shared by all modules. */
-export interface Core<Client = unknown> {
-  /** Tells it from the application's other outboxes. */
-  readonly name: string | undefined;
-  readonly storage: Backend<Client>;
+/** What an application has declared. */
+export interface AppSetup {
   readonly registry: Registry;
   readonly consumers: ConsumerList;
   readonly settings: ResolvedSettings;
-  /** Whether the application has set `retention`, if only to its default. */
-  readonly isRetentionSet: boolean;
-  /** Lanes whose receivers are served round-robin. */
-  readonly fairLanes: ReadonlySet<string>;
-  readonly clock: Clock;
   /** The application and release under which receivers are announced. */
   readonly identity: { readonly app: string; readonly release: string };
+}
+
+/** An application with its database: enough to read and change rows, but not to run receivers. */
+export interface OutboxSetup<Client = unknown> extends AppSetup {
+  readonly storage: Backend<Client>;
+  readonly clock: Clock;
+}
+
+/**
+ * The internal state of an outbox. Only code that fires or runs receivers needs all of it. Other code takes an
+ * `OutboxSetup`, an `AppSetup` or the members that it uses. Pass the same object on, never a copy, because `stateOf`
+ * keeps caches by its identity.
+ */
+export interface Core<Client = unknown> extends OutboxSetup<Client> {
+  /** Tells it from the application's other outboxes. */
+  readonly name: string | undefined;
+  /** Lanes whose receivers are served round-robin. */
+  readonly fairLanes: ReadonlySet<string>;
   readonly observers: Observers;
   readonly databaseCheck: DatabaseCheck;
   /** Relay state for health probes. */

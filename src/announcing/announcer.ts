@@ -1,22 +1,18 @@
-import type { Core, Role } from "../core.ts";
+import type { OutboxSetup, Role } from "../core.ts";
 import { DatabaseUnreachable } from "../errors.ts";
 import type { Clock } from "../util/clock.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { Announcement, Backend } from "../storage/contract/backend.ts";
 import { Declarer } from "./declarer.ts";
-import type { Declarant } from "./declarations.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
 
 const log = logger(["firing"]);
 
-/** What an announcer reads of its outbox. */
-type Source = Declarant & Pick<Core, "storage" | "clock">;
-
-const createAnnouncer = (source: Source): Announcer => new Announcer(source);
+const createAnnouncer = (source: OutboxSetup): Announcer => new Announcer(source);
 
 /** The announcer of an outbox. */
-export function announcerOf(source: Source): Announcer {
+export function announcerOf(source: OutboxSetup): Announcer {
   return stateOf(source, createAnnouncer);
 }
 
@@ -36,7 +32,7 @@ export class Announcer {
   #since: number | undefined;
   #lastAt = -Infinity;
 
-  constructor(source: Source) {
+  constructor(source: OutboxSetup) {
     const { storage, identity, registry, settings, clock } = source;
     this.#storage = storage;
     this.#announcement = registry.isPlainProducer

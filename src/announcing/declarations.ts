@@ -3,7 +3,7 @@
  * events. Later releases read these rows, so a kind may gain fields but must keep those that it has.
  */
 import { createHash } from "node:crypto";
-import { type Core, DEFAULT_APP, type Role } from "../core.ts";
+import { type AppSetup, DEFAULT_APP, type Role } from "../core.ts";
 import { publishedTopic } from "../declaration/event.ts";
 import { listensTo } from "../declaration/receiver.ts";
 import type { OnDead } from "../declaration/receiver_options.ts";
@@ -60,9 +60,6 @@ export interface PrivateEvent {
   readonly topics: readonly string[];
 }
 
-/** The parts of an outbox that its declarations are made from. */
-export type Declarant = Pick<Core, "registry" | "settings" | "isRetentionSet" | "identity">;
-
 /**
  * Declarations do not expire. They are repeated in case a process of the previous release has written its own since.
  */
@@ -92,7 +89,8 @@ function eventKindOf(role: Role, profileName: string): string {
 }
 
 /** This process's own profile. Its lists are sorted, so that equal profiles are equal values. */
-export function profileOf({ registry, settings, isRetentionSet }: Declarant): Profile {
+export function profileOf({ registry, settings }: AppSetup): Profile {
+  const { isRetentionSet } = settings;
   const events = [...registry.events.keys()].sort();
   return {
     retentionMs: settings.retentionMs,
@@ -127,7 +125,7 @@ function subscriptionsOf({ events, receivers }: Profile): readonly string[] {
 }
 
 /** The name of the rows that describe this process, among those of its `app`. */
-export function profileNameOf(declarant: Declarant): string {
+export function profileNameOf(declarant: AppSetup): string {
   // A test must not overwrite the record that an application uses the tables, which `resetOutbox` looks for.
   const prefix = storesTestData() ? TEST_PREFIX : "";
   if (declarant.identity.app !== DEFAULT_APP) return prefix;
@@ -142,7 +140,7 @@ export function isOfTest({ name }: Declaration): boolean {
 }
 
 /** The rows that a process writes when it acts in a role. */
-export function declarationsOf(declarant: Declarant, role: Role): Declaration[] {
+export function declarationsOf(declarant: AppSetup, role: Role): Declaration[] {
   const { registry, settings } = declarant;
   const profile = profileOf(declarant);
   if (subscriptionsOf(profile).length === 0) return [];
@@ -164,7 +162,7 @@ export function declarationsOf(declarant: Declarant, role: Role): Declaration[] 
   ];
 }
 
-function privateEventsOf({ registry }: Declarant): Declaration[] {
+function privateEventsOf({ registry }: AppSetup): Declaration[] {
   return [...registry.events.values()].filter((event) => event.private.length > 0).map((event) => {
     const ofPublishers = registry.receiversOf(event.name).map(({ policy }) => policy.publishes?.topic);
     const topics = [publishedTopic(event), ...ofPublishers.filter((topic) => typeof topic === "string")];
@@ -189,7 +187,7 @@ export function isRecorded(eventName: string, records: readonly DeclarationRecor
   return records.some(({ kind, name }) => name === eventName && kind.startsWith(EVENT_KIND_PREFIX));
 }
 
-function routesOf({ registry }: Declarant): Declaration[] {
+function routesOf({ registry }: AppSetup): Declaration[] {
   // The relay that routes the events declares the routes.
   if (registry.isPlainProducer) return [];
   return [...registry.events.keys()].map((eventName) => {
@@ -211,7 +209,7 @@ export function deletesSuccessesOf(receiverKey: string): Declaration {
 }
 
 /** A row for each pair of a durable receiver and its event. The name is a hash, because MySQL limits its length. */
-export function listingsOf(declarant: Declarant): Declaration[] {
+export function listingsOf(declarant: AppSetup): Declaration[] {
   return profileOf(declarant).receivers.flatMap(({ key: receiverKey, events }) => {
     const hasTargets = declarant.registry.receivers.get(receiverKey)!.policy.targets !== undefined;
     return events.map((eventName) => ({

@@ -1,5 +1,5 @@
-import { type Declarant, declarationsOf, DECLARE_EVERY_MS } from "./declarations.ts";
-import type { Core, Role } from "../core.ts";
+import { declarationsOf, DECLARE_EVERY_MS } from "./declarations.ts";
+import type { OutboxSetup, Role } from "../core.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import { owedCommand } from "../util/command_line.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -15,11 +15,11 @@ const RETRY_MS = 60_000;
  * on the same tables prunes them sooner. `prune_policy.ts` and `missed/listings.ts` read these declarations.
  */
 export class Declarer {
-  readonly #source: Declarant & Pick<Core, "storage" | "clock">;
+  readonly #source: OutboxSetup;
   /** In monotonic time. */
   readonly #dueAt: Record<Role, number> = { fires: -Infinity, delivers: -Infinity };
 
-  constructor(source: Declarant & Pick<Core, "storage" | "clock">) {
+  constructor(source: OutboxSetup) {
     this.#source = source;
   }
 
@@ -60,7 +60,7 @@ export class Declarer {
   /** Warns only if the application has chosen a retention, because most have their tables to themselves. */
   #reportRejection(): void {
     warnOnce(this, "rejected", null, () => {
-      log[this.#source.isRetentionSet ? "warn" : "info"](
+      log[this.#source.settings.isRetentionSet ? "warn" : "info"](
         "could not record this application's retention, so another on the same tables may prune its events; " +
           "run `{migrate}`, or if that is done, grant select, insert and update on the table declarations",
         { migrate: owedCommand("migrate") },

@@ -116,6 +116,8 @@ export interface ResolvedSettings {
   readonly maxRetryAfterMs: number;
   readonly orphanAfterMs: number;
   readonly retentionMs: number;
+  /** Whether the application has set `retention`, if only to its default. */
+  readonly isRetentionSet: boolean;
   readonly keepSettled: boolean;
   readonly prune: boolean;
   readonly pruneEveryMs: number;
@@ -202,6 +204,7 @@ export function resolveSettings(given: Settings): ResolvedSettings {
     retentionMs: given.retention === undefined
       ? DEFAULT_RETENTION_MS
       : longDuration(given.retention, 1, "the setting retention"),
+    isRetentionSet: given.retention !== undefined,
     keepSettled: flag("keepSettled", given.keepSettled === undefined ? true : given.keepSettled),
     prune: flag("prune", given.prune === undefined ? true : given.prune),
     pruneEveryMs: duration("pruneEvery", { seconds: 60 }),

@@ -289,7 +289,7 @@ export class AttemptRunner implements Runner {
     if (!core.aroundDelivery || attempt.outcome) return this.#callAndRecord(attempt);
     return runMiddleware(core.aroundDelivery, attempt, () => this.#callAndRecord(attempt), () => {
       if (!this.#options.within) {
-        rejectSelfDeadlock(core, "go on to the receiver inside a transaction of aroundDelivery");
+        rejectSelfDeadlock(core.storage, "go on to the receiver inside a transaction of aroundDelivery");
       }
     });
   }

@@ -6,7 +6,7 @@
  * stream of new events could use all of it and starve older rows. So after a receiver hits a limit, eager delivery
  * checks it for a backlog of older rows, and skips it while there is one.
  */
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { trackInBackground } from "../util/background.ts";
 import { workerName } from "../util/worker_name.ts";
@@ -28,7 +28,7 @@ const BACKLOG_MS = 1_000;
 const RELAY_ALIVE_MS = 20_000;
 
 /** Reads the pauses on another connection while the transaction commits, which saves the claim a round trip. */
-export function prepareEager(core: Core): void {
+export function prepareEager(core: OutboxSetup & Pick<Core, "observers" | "background">): void {
   // The transaction may hold the database's only connection.
   if (core.storage.capabilities.singleWriter) return;
   const reading = deliveryStateOf(core).pauses.refreshForClaim();
@@ -96,7 +96,10 @@ async function deliver(pipeline: DeliveryPipeline, claim: ClaimResult): Promise<
 }
 
 /** Whether any of the receivers has limits, and a running relay serves each that does. */
-async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<boolean> {
+async function hasRelayForLimited(
+  core: OutboxSetup & Pick<Core, "observers">,
+  keys: readonly string[],
+): Promise<boolean> {
   const { registry, clock, storage } = core;
   const { relayedUntil } = deliveryStateOf(core);
   const limited = keys.filter((key) => registry.receivers.get(key)!.policy.limits);
@@ -106,14 +109,14 @@ async function hasRelayForLimited(core: Core, keys: readonly string[]): Promise<
     const until = clock.monotonic() - ageMs + RELAY_ALIVE_MS;
     const { receivers = [], lanes = [], receiverCount = 0 } = JSON.parse(report);
     // A heartbeat truncates a long list of receivers. The relay's lanes then show which ones it serves.
-    const served: readonly string[] = receivers.length < receiverCount ? receiversOf(core, lanes) : receivers;
+    const served: readonly string[] = receivers.length < receiverCount ? receiversOf(registry, lanes) : receivers;
     for (const key of served) relayedUntil.set(key, Math.max(until, relayedUntil.get(key) ?? 0));
   }
   return isRelayed();
 }
 
 /** Makes `withoutBacklog` check the receiver for a little longer than one period of its rate limit. */
-function watchBacklog(core: Core, key: string): void {
+function watchBacklog(core: OutboxSetup & Pick<Core, "observers">, key: string): void {
   const { registry, clock } = core;
   const delivery = deliveryStateOf(core);
   const { limits } = registry.receivers.get(key)!.policy;
@@ -122,7 +125,10 @@ function watchBacklog(core: Core, key: string): void {
 }
 
 /** Omits receivers that recently reached a limit and still have a backlog, which constant firing would starve. */
-async function withoutBacklog(core: Core, keys: readonly string[]): Promise<readonly string[]> {
+async function withoutBacklog(
+  core: OutboxSetup & Pick<Core, "observers">,
+  keys: readonly string[],
+): Promise<readonly string[]> {
   const { clock, storage } = core;
   const { eagerBacklogUntil } = deliveryStateOf(core);
   const watched = keys.filter((key) => (eagerBacklogUntil.get(key) ?? -Infinity) > clock.monotonic());

@@ -1,4 +1,4 @@
-import { type Core, inside } from "../core.ts";
+import { inside, type OutboxSetup } from "../core.ts";
 import type { DeliveryContext } from "../declaration/context.ts";
 import { type EventDefinition, isEvent } from "../declaration/event.ts";
 import { otherCopyHint, RELOAD_ADVICE } from "../util/copies.ts";
@@ -42,7 +42,7 @@ export function isPayloadOf<Input, Output>(
   }
   if (ctx.eventName !== event.name) return false;
   // A test's hand-written context has no outbox.
-  const core = (ctx as { [inside]?: { core: Core } })[inside]?.core;
+  const core = (ctx as { [inside]?: { core: OutboxSetup } })[inside]?.core;
   if (core === undefined || core.registry.events.get(event.name) === event) return true;
   throw new TypeError(
     `Cannot narrow a payload of receiver "${ctx.receiverKey}": it was decoded with another declaration of ` +

@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import type { TxScope } from "../firing/transaction.ts";
 import type { ClaimedDelivery } from "../storage/contract/records.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
@@ -87,7 +87,7 @@ export class DeliveryPipeline implements Disposable {
   readonly outage: WriteOutage;
   /** Transactions that cannot be opened, and overdue claims. Other deliveries still start: one row may be the cause. */
   readonly openingOutage: WriteOutage;
-  readonly #core: Core;
+  readonly #core: OutboxSetup & Pick<Core, "observers">;
   readonly #options: DeliveryPipelineOptions;
   readonly #leases: LeaseRenewer;
   readonly #queuedTasks: QueuedTaskLeases;

@@ -2,7 +2,6 @@
  * The receiver that routes the events of plain producers; see `storage/contract/routing.ts`. Every outbox that lists a
  * receiver has it, but it is not among those that are listed.
  */
-import type { Core } from "../core.ts";
 import type { BatchContext } from "../declaration/batch.ts";
 import { anyEvent } from "../declaration/event.ts";
 import { ordersByDeclaredKey } from "../declaration/ordering_keys.ts";
@@ -16,6 +15,7 @@ import type { EventRecord } from "../storage/contract/records.ts";
 import { ROUTER_BATCH_SIZE, ROUTER_KEY } from "../storage/contract/routing.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
 import { routingQueries } from "./fetcher/routing_queries.ts";
+import type { Registry } from "../declaration/registry.ts";
 
 /** Declares the router. */
 export function declareRouter(): Receiver {
@@ -35,7 +35,7 @@ function route(payloads: readonly unknown[], ctx: unknown): Promise<void> {
     prepare: ({ core }, { event }, index): Prepared => ({
       row: {
         ...event,
-        key: orderingKeyOf(core, event, payloads[index]),
+        key: orderingKeyOf(core.registry, event, payloads[index]),
         dedupeKey: null,
         suppressedReason: null,
         retentionSeconds: null,
@@ -52,7 +52,7 @@ function route(payloads: readonly unknown[], ctx: unknown): Promise<void> {
 }
 
 /** A producer of an older release may not declare the key yet. As in a backfill, the event's row then keeps none. */
-function orderingKeyOf({ registry }: Core, { name, key }: EventRecord, decoded: unknown): string | null {
+function orderingKeyOf(registry: Registry, { name, key }: EventRecord, decoded: unknown): string | null {
   return key ?? (ordersByDeclaredKey(registry, name) ? keyOf(registry.events.get(name)!, decoded) : null);
 }
 

@@ -37,7 +37,7 @@ export async function routeBatch<Event extends Prepared>(ctx: BatchContext, step
   const scope = await ctx.transaction() as TxScope;
   const members = [...(ctx.deliveries as readonly DurableContext[]).entries()]
     .sort(([, a], [, b]) => byId(a.deliveryId, b.deliveryId));
-  const running = runningReceiver(scope.core)!;
+  const running = runningReceiver(scope.core.storage)!;
   const routed: Routed<Event>[] = [];
   const store = async (): Promise<void> => {
     const stored = routed.splice(0);

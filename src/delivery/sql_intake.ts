@@ -16,7 +16,6 @@
  *
  * @module
  */
-import type { Core } from "../core.ts";
 import type { BatchContext } from "../declaration/batch.ts";
 import { needsEveryKey } from "../declaration/ordering_keys.ts";
 import { declareReceiver, type Receiver } from "../declaration/receiver.ts";
@@ -34,6 +33,7 @@ import { rejectUnknownOptions } from "../util/validation.ts";
 import type { DurableContext } from "./executor/context.ts";
 import type { IntakePayload } from "./executor/decode_intake.ts";
 import { routeBatch, type Routed } from "./routing_batch.ts";
+import type { Registry } from "../declaration/registry.ts";
 
 type Validated = Prepared & { readonly row: AcceptedEvent; readonly occurredAt: Instant };
 
@@ -78,7 +78,7 @@ function acceptBatch(payloads: readonly IntakePayload[], ctx: unknown): Promise<
   return routeBatch(ctx as BatchContext, {
     prepare({ core }, member, index) {
       requireKeyIfOrdered(member);
-      return prepare(core, member.event, payloads[index]!);
+      return prepare(core.registry, member.event, payloads[index]!);
     },
     store: accept,
     letsKeyContinue: (error) => isThrown(error, PermanentFailure),
@@ -111,7 +111,7 @@ async function accept(scope: TxScope, routed: readonly Routed<Validated>[]): Pro
   for (const { event } of routed) registerAfterCommit(scope, event);
 }
 
-function prepare(core: Core, event: EventRecord, { definition, payload, decoded }: IntakePayload): Validated {
+function prepare(registry: Registry, event: EventRecord, { definition, payload, decoded }: IntakePayload): Validated {
   const row = {
     ...event,
     ...definition.retention,
@@ -126,7 +126,7 @@ function prepare(core: Core, event: EventRecord, { definition, payload, decoded 
     row,
     occurredAt: event.occurredAt,
     decoded,
-    receivers: core.registry.receiversOf(event.name),
+    receivers: registry.receiversOf(event.name),
     isOwed: false,
   };
 }

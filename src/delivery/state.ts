@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { VersionSkew } from "../retry/version_skew.ts";
 import { Rotation } from "./admission/receiver_state.ts";
 import { RecentDeliveries } from "./breaker/recent_deliveries.ts";
@@ -10,13 +10,13 @@ import { OrderingKeyGuard } from "./scheduler/ordering_key_guard.ts";
 import { WriteProbe } from "./attempt/write_probe.ts";
 import { stateOf } from "../util/resettable_state.ts";
 
-const createState = (core: Core): DeliveryState => new DeliveryState(core);
+const createState = (core: OutboxSetup & Pick<Core, "observers">): DeliveryState => new DeliveryState(core);
 
 /** The outboxes whose run times are measured. Their observer outlives a reset. */
-const measured = new WeakSet<Core>();
+const measured = new WeakSet<OutboxSetup>();
 
 /** Returns the outbox's delivery state, which is created on first use. */
-export function deliveryStateOf(core: Core): DeliveryState {
+export function deliveryStateOf(core: OutboxSetup & Pick<Core, "observers">): DeliveryState {
   return stateOf(core, createState);
 }
 
@@ -47,10 +47,10 @@ export class DeliveryState {
   readonly longTransactions: Set<string> = new Set();
   /** How many attempts have been settled. Maintenance watches it to tell whether the outbox is idle. */
   settledAttempts = 0;
-  readonly #core: Core;
+  readonly #core: OutboxSetup & Pick<Core, "observers">;
   readonly #durations: DurationEstimator;
 
-  constructor(core: Core) {
+  constructor(core: OutboxSetup & Pick<Core, "observers">) {
     this.#core = core;
     this.#durations = new DurationEstimator(() => core.clock.monotonic());
     this.writeProbe = new WriteProbe(core.storage);

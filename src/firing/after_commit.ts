@@ -11,6 +11,8 @@ import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { keptAlive, requestKeepAlive } from "./keep_alive.ts";
 import { ChainStep, stepName } from "./chain.ts";
 import { announcerOf } from "../announcing/announcer.ts";
+import type { Observers } from "../util/observers.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 
 const log = logger(["firing"]);
 
@@ -64,18 +66,18 @@ export function startAfterCommit(core: Core, fired: readonly AfterCommit[]): Pro
   // Announcing after commits spares a process that only fires a timer.
   trackWrite(core, announcerOf(core).announceIfDue("fires"));
   // The application may have rolled a fire back to a savepoint of its own, so ask the database which events exist.
-  if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core, fired)) {
-    return filterCommitted(core, fired).then((committed) => run(core, committed));
+  if (fired.some((one) => one.firedIn.hadForeignSavepoints) && dependsOnCommit(core.observers, fired)) {
+    return filterCommitted(core.storage, fired).then((committed) => run(core, committed));
   }
   if (!fired.every(needsOnlyWake)) return run(core, fired);
-  reportFired(core, fired);
+  reportFired(core.observers, fired);
   wake(core, fired);
   return undefined;
 }
 
 /** Whether post-commit work would be wrong for a rolled-back event. Waking a relay needlessly is harmless. */
-export function dependsOnCommit(core: Core, fired: readonly AfterCommit[]): boolean {
-  return core.observers.current?.fired !== undefined || !fired.every(needsOnlyWake);
+export function dependsOnCommit(observers: Observers, fired: readonly AfterCommit[]): boolean {
+  return observers.current?.fired !== undefined || !fired.every(needsOnlyWake);
 }
 
 /** The common case, with nothing to await. */
@@ -83,16 +85,16 @@ function needsOnlyWake({ eagerKeys, onCommit }: AfterCommit): boolean {
   return eagerKeys.length === 0 && onCommit.length === 0;
 }
 
-function reportFired(core: Core, fired: readonly AfterCommit[]): void {
-  core.observers.current?.fired?.(fired.filter((one) => !one.isRouted).map((one) => one.eventName));
+function reportFired(observers: Observers, fired: readonly AfterCommit[]): void {
+  observers.current?.fired?.(fired.filter((one) => !one.isRouted).map((one) => one.eventName));
 }
 
-function wake(core: Core, fired: readonly AfterCommit[]): void {
+function wake(core: Pick<Core, "wake">, fired: readonly AfterCommit[]): void {
   if (fired.some((one) => one.owed)) core.wake();
 }
 
 async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
-  reportFired(core, fired);
+  reportFired(core.observers, fired);
   const eager = fired.filter((one) => one.eagerKeys.length > 0);
   const byName = Map.groupBy(fired, (one) => one.eventName);
   const stepFor = ({ eventName, caller }: AfterCommit, receiverKey: string, isEager: boolean): ChainStep =>
@@ -110,7 +112,7 @@ async function run(core: Core, fired: readonly AfterCommit[]): Promise<void> {
 }
 
 /** Claims eager rows before waking the relays, which would otherwise race for them. */
-async function wakeAndDeliver(core: Core, eager: readonly AfterCommit[]): Promise<void> {
+async function wakeAndDeliver(core: Pick<Core, "wake" | "eager">, eager: readonly AfterCommit[]): Promise<void> {
   let attempt: (() => Promise<void>) | undefined;
   try {
     const keys = new Set(eager.flatMap((one) => one.eagerKeys));
@@ -129,7 +131,7 @@ async function wakeAndDeliver(core: Core, eager: readonly AfterCommit[]): Promis
 }
 
 function logOnCommitFailure(
-  core: Core,
+  core: Pick<Core, "settings">,
   { eventId, eventName }: AfterCommit,
   { receiverKey, privateValues }: OnCommitCall,
   error: unknown,
@@ -154,19 +156,25 @@ export function inFiringOrder(fired: readonly AfterCommit[]): AfterCommit[] {
 }
 
 /** Keeps the entries whose event is in the database. */
-export async function findCommitted<Entry extends AfterCommit>(core: Core, fired: readonly Entry[]): Promise<Entry[]> {
+export async function findCommitted<Entry extends AfterCommit>(
+  storage: Backend,
+  fired: readonly Entry[],
+): Promise<Entry[]> {
   const committed = new Set<string>();
   for (let start = 0; start < fired.length; start += EVENTS_PER_LOOKUP) {
     const ids = fired.slice(start, start + EVENTS_PER_LOOKUP).map((one) => one.eventId);
-    for (const { id } of await core.storage.findEvents({ ids })) committed.add(id);
+    for (const { id } of await storage.findEvents({ ids })) committed.add(id);
   }
   return fired.filter((one) => committed.has(one.eventId));
 }
 
 /** Like `findCommitted`, but never throws, because the caller might retry committed work. */
-export async function filterCommitted(core: Core, fired: readonly AfterCommit[]): Promise<readonly AfterCommit[]> {
+export async function filterCommitted(
+  storage: Backend,
+  fired: readonly AfterCommit[],
+): Promise<readonly AfterCommit[]> {
   try {
-    return await findCommitted(core, fired);
+    return await findCommitted(storage, fired);
   } catch (error) {
     log.error("could not verify which events were committed ({error}); skipping their on-commit receivers", {
       error: errorType(error),

@@ -5,6 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import type { Core } from "../core.ts";
 import type { StorageTransaction } from "../storage/contract/transaction.ts";
 import { sharedByCopies } from "../util/copies.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 
 /** The event that a receiver is handling, recorded as the cause of any event it fires. */
 export interface Cause {
@@ -79,7 +80,7 @@ export interface Ambient {
   readonly transaction: AmbientTransaction | undefined;
 }
 
-const storage = sharedByCopies("ambient", () => new AsyncLocalStorage<Ambient>());
+const ambientStorage = sharedByCopies("ambient", () => new AsyncLocalStorage<Ambient>());
 
 /**
  * The correlation id for a new event. Inside a receiver, the handled event's correlation id overrides any `attributed`
@@ -91,7 +92,7 @@ export function correlationOf(cause: Cause | undefined, scope: ScopeValues): str
 
 /** Returns the current async context, if any. */
 export function ambient(): Ambient | undefined {
-  return storage.getStore();
+  return ambientStorage.getStore();
 }
 
 /** Runs `work` in the given async context. */
@@ -100,13 +101,13 @@ export function runWithAmbient<R, Arguments extends unknown[]>(
   work: (...args: Arguments) => R,
   ...args: Arguments
 ): R {
-  return storage.run(by, work, ...args);
+  return ambientStorage.run(by, work, ...args);
 }
 
 /** Runs `work` in the current async context, with another cause. */
 export function runWithCause<R>(cause: Cause, work: () => R): R {
-  const outer = storage.getStore();
-  return storage.run({ cause, scope: outer?.scope ?? NO_SCOPE, transaction: outer?.transaction }, work);
+  const outer = ambientStorage.getStore();
+  return ambientStorage.run({ cause, scope: outer?.scope ?? NO_SCOPE, transaction: outer?.transaction }, work);
 }
 
 /** Creates a transaction marker nested in the current one. */
@@ -115,7 +116,7 @@ export function ambientTransaction(
   open: boolean,
   joining?: JoiningCall,
 ): AmbientTransaction {
-  return { of: core.storage, open, held: undefined, joining, outer: storage.getStore()?.transaction };
+  return { of: core.storage, open, held: undefined, joining, outer: ambientStorage.getStore()?.transaction };
 }
 
 /** Returns the current context with a new open transaction. */
@@ -123,7 +124,7 @@ export function withTransaction(
   core: Pick<Core, "storage">,
   joining?: JoiningCall,
 ): Ambient & { readonly transaction: AmbientTransaction } {
-  const outer = storage.getStore();
+  const outer = ambientStorage.getStore();
   return {
     cause: outer?.cause,
     scope: outer?.scope ?? NO_SCOPE,
@@ -132,16 +133,16 @@ export function withTransaction(
 }
 
 /** Returns the innermost known open transaction on this outbox's database, or the next one around `inner`. */
-export function openTransaction(core: Core, inner?: AmbientTransaction): AmbientTransaction | undefined {
-  let current = inner ? inner.outer : storage.getStore()?.transaction;
-  while (current !== undefined && !(current.open && current.of === core.storage)) current = current.outer;
+export function openTransaction(storage: Backend, inner?: AmbientTransaction): AmbientTransaction | undefined {
+  let current = inner ? inner.outer : ambientStorage.getStore()?.transaction;
+  while (current !== undefined && !(current.open && current.of === storage)) current = current.outer;
   return current;
 }
 
 /** The transaction marker of the innermost durable receiver that is running on this outbox's database, if any. */
-export function runningReceiver(core: Core): AmbientTransaction | undefined {
-  let current = storage.getStore()?.transaction;
-  while (current !== undefined && !(current.deliveryIds && current.of === core.storage)) current = current.outer;
+export function runningReceiver(storage: Backend): AmbientTransaction | undefined {
+  let current = ambientStorage.getStore()?.transaction;
+  while (current !== undefined && !(current.deliveryIds && current.of === storage)) current = current.outer;
   return current;
 }
 
@@ -156,10 +157,10 @@ export function isAnyOpen(transaction: AmbientTransaction | undefined): boolean 
  *
  * @throws {Error} saying which transaction to use instead
  */
-export function rejectSelfDeadlock(core: Core, what: string): void {
-  if (!core.storage.capabilities.singleWriter || openTransaction(core) === undefined) return;
+export function rejectSelfDeadlock(storage: Backend, what: string): void {
+  if (!storage.capabilities.singleWriter || openTransaction(storage) === undefined) return;
   throw new Error(
-    `Cannot ${what}: this task already holds a transaction, and ${core.storage.name} has one writer, so it would wait ` +
+    `Cannot ${what}: this task already holds a transaction, and ${storage.name} has one writer, so it would wait ` +
       `for itself; use the open transaction (tx, or ctx inside a receiver) instead`,
   );
 }

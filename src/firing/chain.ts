@@ -5,7 +5,7 @@
 // eager one, which lets the eager step of a mixed cycle reach the limit first.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
 
@@ -68,7 +68,7 @@ export class ChainStep {
   readonly #repeats: number;
   #holds = 0;
 
-  constructor(core: Core, name: string, options: StepOptions) {
+  constructor(core: OutboxSetup, name: string, options: StepOptions) {
     const { transaction, isEager = false, waiting = 0 } = options;
     const caller = this.#caller = core.settings.stopCycles ? options.caller : undefined;
     this.#name = name;
@@ -149,7 +149,7 @@ export class ChainStep {
    * Logs once per event and receiver, so that one cycle does not hide another. An inline step also throws, but a relay
    * or consumer that catches the error may log only its class.
    */
-  #logRefusal(core: Core, { message }: RangeError): void {
+  #logRefusal(core: OutboxSetup, { message }: RangeError): void {
     warnOnce(core, "cycle stopped", this.#name, () => {
       const properties = { what: this.#name, reason: message };
       if (this.#isEager) log.warn("eager deliveries were left to the relay ({what}). {reason}", properties);

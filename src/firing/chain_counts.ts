@@ -1,7 +1,7 @@
 // Counts how often each durable receiver has fired events under one correlation id. Its deliveries run apart, so
 // nothing in memory links them. A high count only suggests a cycle; `delivery/executor/durable_cycles.ts` confirms it.
 
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import type { Cause } from "./ambient.ts";
 
@@ -28,12 +28,12 @@ export class ChainCounts implements Disposable {
   readonly #chains = new Map<string, Map<string, ChainCount>>();
   readonly #counters: Set<ChainCounts>;
 
-  constructor(core: Core) {
+  constructor(core: OutboxSetup) {
     this.#counters = stateOf(core, createCounters).add(this);
   }
 
   /** Notes a fire in every counter of the outbox. */
-  static add(core: Core, cause: Cause): void {
+  static add(core: OutboxSetup, cause: Cause): void {
     // Most chains end after their first event, which need not be remembered.
     if (!cause.durable || cause.eventId === cause.correlationId) return;
     for (const counts of stateOf(core, createCounters)) counts.#add(cause, core.clock.monotonic());

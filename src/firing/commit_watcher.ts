@@ -180,9 +180,9 @@ export class CommitWatcher {
     // Includes what these transactions fired during the query, so that their receivers run in order.
     const identities = new Set(ended.map(identityOf));
     const decided = [...this.#pending].filter(({ firedIn }) => identities.has(identityOf(unwrapped(firedIn))));
-    if (!dependsOnCommit(this.#core, decided)) return { decided, committed: decided };
+    if (!dependsOnCommit(this.#core.observers, decided)) return { decided, committed: decided };
     // An event was committed only if its row exists, since a savepoint may have rolled it back.
-    return { decided, committed: await findCommitted(this.#core, decided) };
+    return { decided, committed: await findCommitted(this.#core.storage, decided) };
   }
 
   /** Their keep-alives end, unless they are given more work before the next `await`. */

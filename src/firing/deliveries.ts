@@ -13,6 +13,7 @@ import { isDate } from "../util/realm.ts";
 import { InlineContext } from "./inline_context.ts";
 import type { TxScope } from "./transaction.ts";
 import { withFrozenPayload } from "../retry/frozen_payload.ts";
+import type { ResolvedSettings } from "../declaration/settings.ts";
 
 /** An event to build deliveries for. */
 export interface EventWithReceivers {
@@ -22,14 +23,17 @@ export interface EventWithReceivers {
 }
 
 /** Fast path for `buildDeliveries`. Returns null if any durable receiver has `due` or `targets`. */
-export function immediateDeliveries(core: Core, { row, receivers }: EventWithReceivers): NewDelivery[] | null {
-  if (core.registry.isPlainProducer && row.suppressedReason === null) return [routerRow(core, row)];
+export function immediateDeliveries(
+  core: Pick<Core, "registry" | "settings">,
+  { row, receivers }: EventWithReceivers,
+): NewDelivery[] | null {
+  if (core.registry.isPlainProducer && row.suppressedReason === null) return [routerRow(core.settings, row)];
   const deliveries: NewDelivery[] = [];
   for (const receiver of receivers) {
     const { mode, due, targets } = receiver.policy;
     if (mode !== "durable") continue;
     if (due !== undefined || targets !== undefined) return null;
-    deliveries.push(deliveryRow(core, row, receiver, "", DUE_NOW));
+    deliveries.push(deliveryRow(core.settings, row, receiver, "", DUE_NOW));
   }
   return deliveries;
 }
@@ -47,27 +51,30 @@ export async function buildDeliveries(
     if (receiver.policy.mode !== "durable") continue;
     const { due, targets } = receiver.policy;
     if (due === undefined && targets === undefined) {
-      deliveries.push(deliveryRow(scope.core, row, receiver, "", DUE_NOW));
+      deliveries.push(deliveryRow(scope.core.settings, row, receiver, "", DUE_NOW));
       continue;
     }
     const context = new InlineContext(scope.core, row, receiver.key, scope);
     const at = await dueOf(receiver, decoded, context);
-    for (const target of await targetsOf(scope.core, receiver, decoded, context)) {
-      deliveries.push(deliveryRow(scope.core, row, receiver, target, at));
+    for (const target of await targetsOf(scope.core.settings, receiver, decoded, context)) {
+      deliveries.push(deliveryRow(scope.core.settings, row, receiver, target, at));
     }
   }
   return deliveries;
 }
 
 /** Builds the row that asks a relay to route an event; see `storage/contract/routing.ts`. */
-export function routerRow({ settings }: Core, { id, name, key }: Pick<NewEvent, "id" | "name" | "key">): NewDelivery {
+export function routerRow(
+  settings: ResolvedSettings,
+  { id, name, key }: Pick<NewEvent, "id" | "name" | "key">,
+): NewDelivery {
   const { maxAttempts } = settings;
   return { eventId: id, receiverKey: ROUTER_KEY, target: name, maxAttempts, orderKey: key, ...DUE_NOW };
 }
 
 /** Builds the row for one receiver and target. */
 export function deliveryRow(
-  core: Core,
+  settings: ResolvedSettings,
   event: { readonly id: string; readonly key: string | null },
   receiver: Receiver,
   target: string,
@@ -77,7 +84,7 @@ export function deliveryRow(
     eventId: event.id,
     receiverKey: receiver.key,
     target,
-    maxAttempts: receiver.policy.maxAttempts ?? core.settings.maxAttempts,
+    maxAttempts: receiver.policy.maxAttempts ?? settings.maxAttempts,
     orderKey: receiver.policy.ordered ? orderKeyOf(event, target) : null,
     dueAt: due.dueAt,
     dueInMs: due.dueInMs,
@@ -115,7 +122,7 @@ function isInstant(value: unknown): value is InstantLike {
 
 /** Returns a receiver's distinct targets, or `[""]` if it does not fan out. */
 export async function targetsOf(
-  core: Core,
+  settings: ResolvedSettings,
   receiver: Receiver,
   decoded: unknown,
   context: InlineContext,
@@ -123,7 +130,7 @@ export async function targetsOf(
   const { targets } = receiver.policy;
   if (targets === undefined) return [""];
   const returned: unknown = await withFrozenPayload(decoded, () => isolate(targets, decoded as never, context));
-  return checkedTargets(core, receiver, returned);
+  return checkedTargets(settings, receiver, returned);
 }
 
 /**
@@ -132,8 +139,8 @@ export async function targetsOf(
  * @throws {TypeError} for a target that is not a string, is empty (reserved for no fan-out), or cannot be stored
  * @throws {RangeError} if the targets exceed `maxTargets` or `maxTargetLength`
  */
-export function checkedTargets(core: Core, receiver: Receiver, returned: unknown): Iterable<string> {
-  const { maxTargets, maxTargetLength } = core.settings;
+export function checkedTargets(settings: ResolvedSettings, receiver: Receiver, returned: unknown): Iterable<string> {
+  const { maxTargets, maxTargetLength } = settings;
   const what = `what targets of receiver "${receiver.key}" returned`;
   // A string is iterable too: each of its letters would be a target.
   if (typeof returned === "string" || typeof (returned as Iterable<string> | null)?.[Symbol.iterator] !== "function") {

@@ -1,4 +1,4 @@
-import { type Core, inside, type Outbox } from "../core.ts";
+import { type Core, inside, type Outbox, type OutboxSetup } from "../core.ts";
 import type { BatchDelivery } from "../declaration/batch.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { EventInstance } from "../declaration/event.ts";
@@ -137,15 +137,17 @@ function fireEvents<R>(
   try {
     if (options !== NO_OPTIONS) validateFireOptions(options);
     // The context of a consumer without an outbox throws here.
-    hasCallbacks = callsBack(source.core, events);
+    hasCallbacks = callsBack(source.core.registry, events);
     options.signal?.throwIfAborted();
-    if (source.outside && openTransaction(source.core) === undefined) warnOutside(source.core, events);
+    if (source.outside && openTransaction(source.core.storage) === undefined) warnOutside(source.core, events);
   } catch (error) {
     return Promise.reject(error);
   }
   const cause = source.cause ?? ambient()?.cause;
   const work = async (scope: TxScope): Promise<R> => toResult(await fireInto(scope, cause, events, options));
-  if (source.outside && openTransaction(source.core) !== undefined) return fireBetween(source.core, events, work);
+  if (source.outside && openTransaction(source.core.storage) !== undefined) {
+    return fireBetween(source.core, events, work);
+  }
   const firing = source.fireIn(work, hasCallbacks);
   return source.outside ? firing.catch((error) => Promise.reject(withTimeoutAdvice(error, JOIN_INSTEAD))) : firing;
 }
@@ -156,7 +158,11 @@ async function fireBetween<R>(
   events: readonly EventInstance[],
   work: (scope: TxScope) => Promise<R>,
 ): Promise<R> {
-  for (let current = openTransaction(core); current !== undefined; current = openTransaction(core, current)) {
+  for (
+    let current = openTransaction(core.storage);
+    current !== undefined;
+    current = openTransaction(core.storage, current)
+  ) {
     if (current.joining === undefined) {
       throw new TypeError(
         "Cannot fire into the outbox: this task holds a transaction of it, and the event would be recorded even if that is " +
@@ -174,7 +180,7 @@ async function fireBetween<R>(
   return await transactionInJoining(core, work);
 }
 
-function warnOutside(core: Core, events: readonly EventInstance[]): void {
+function warnOutside(core: OutboxSetup, events: readonly EventInstance[]): void {
   const name = events[0]?.definition?.name ?? "(none)";
   const cause = ambient()?.cause;
   if (cause?.durable) {

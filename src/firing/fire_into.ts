@@ -1,6 +1,5 @@
 // The steps of `fire` and `fireAll`, once `fire.ts` has found the transaction to write in.
 
-import type { Core } from "../core.ts";
 import type { EventInstance } from "../declaration/event.ts";
 import type { Receiver } from "../declaration/receiver.ts";
 import { DuplicateEvent } from "../errors.ts";
@@ -14,6 +13,7 @@ import { InlineContext } from "./inline_context.ts";
 import { decodeForFire, encodeEvent, needsDecoding, prepare, type Prepared } from "./prepare.ts";
 import type { TxScope } from "./transaction.ts";
 import { storedPrivateValues } from "../retry/private_values.ts";
+import type { Registry } from "../declaration/registry.ts";
 
 const NONE: readonly never[] = Object.freeze([]);
 
@@ -90,10 +90,10 @@ async function retract(scope: TxScope, eventIds: readonly string[]): Promise<voi
 }
 
 /** Whether firing these events may run async user code, which could set a savepoint. */
-export function callsBack(core: Core, events: readonly EventInstance[]): boolean {
+export function callsBack(registry: Registry, events: readonly EventInstance[]): boolean {
   return !Array.isArray(events) || events.some((event) => {
     const definition = event?.definition;
-    return typeof definition !== "function" || needsDecoding(definition, core.registry.receiversOf(definition.name));
+    return typeof definition !== "function" || needsDecoding(definition, registry.receiversOf(definition.name));
   });
 }
 

@@ -29,7 +29,7 @@ export async function joinTransactions<R, Client>(
   signal?: AbortSignal,
 ): Promise<R> {
   signal?.throwIfAborted();
-  rejectSelfDeadlock(core as Core, "join a transaction");
+  rejectSelfDeadlock(core.storage, "join a transaction");
   const scopes: TxScope<Client>[] = [];
   const open = new OpenJoins(core.storage.capabilities.singleWriter);
   const deferred: (() => Promise<void>)[] = [];
@@ -70,7 +70,7 @@ export async function joinTransactions<R, Client>(
     // If the caller has committed or rolled back, any fire still running fails.
     const late = await failures(scopes);
     const all = firedIn(scopes);
-    const mustVerify = late.length > 0 || dependsOnCommit(core as Core, all);
+    const mustVerify = late.length > 0 || dependsOnCommit(core.observers, all);
     const lookup = committedSoFar(core as Core, all, state, mustVerify);
     await (mustVerify ? runWhenFound(core as Core, lookup, state) : runAfterCommit(core as Core, await lookup));
     if (late.length > 0) {
@@ -131,7 +131,7 @@ async function committedSoFar(
   if (fired.length === 0) return [];
   if (!isOpen && !await isLastOpen(predating)) {
     if (!mustVerify) return fired;
-    const lookup = filterCommitted(core, fired);
+    const lookup = filterCommitted(core.storage, fired);
     if (await completesWithin(lookup.then(() => {}), STALLED_LOOKUP_MS) || !await isLastOpen(unknown)) {
       const committed = new Set(await lookup);
       if (unknown.length > 0) commitWatcherOf(core).watch(fired.filter((one) => !committed.has(one)));
@@ -148,7 +148,7 @@ async function isLastOpen(joined: readonly StorageTransaction[]): Promise<boolea
 
 /** Runs post-commit work after the caller's work threw, since it may have committed some transactions first. */
 async function runAfterFailure(core: Core, fired: readonly AfterCommit[], state: JoinedState): Promise<void> {
-  if (dependsOnCommit(core, fired)) await runWhenFound(core, committedSoFar(core, fired, state, true), state);
+  if (dependsOnCommit(core.observers, fired)) await runWhenFound(core, committedSoFar(core, fired, state, true), state);
 }
 
 /** Runs post-commit work after the lookup: in the background if that may need a connection that the caller holds. */

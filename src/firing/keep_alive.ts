@@ -2,7 +2,7 @@
 // freeze or end the process after a response, unless it has been given a promise to wait for.
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { trackInBackground } from "../util/background.ts";
 import { errorType, logger } from "../util/log.ts";
 import { warnOnce } from "../util/once.ts";
@@ -18,7 +18,7 @@ const enclosing = new AsyncLocalStorage<KeepAlive>();
  *
  * @returns undefined if `afterCommit` is not a function, or if it threw
  */
-export function requestKeepAlive(core: Core): KeepAlive | undefined {
+export function requestKeepAlive(core: OutboxSetup & Pick<Core, "housekeeping">): KeepAlive | undefined {
   const { afterCommit } = core.settings;
   if (typeof afterCommit !== "function") return undefined;
   // A receiver may fire further events after the response, when the host may no longer accept a promise.
@@ -39,7 +39,10 @@ export function requestKeepAlive(core: Core): KeepAlive | undefined {
 }
 
 /** Awaits deliveries, then asks the host to wait for any housekeeping that they have left running. */
-export async function withHousekeeping<R>(core: Core, delivering: Promise<R>): Promise<R> {
+export async function withHousekeeping<R>(
+  core: OutboxSetup & Pick<Core, "housekeeping">,
+  delivering: Promise<R>,
+): Promise<R> {
   try {
     return await delivering;
   } finally {
@@ -65,7 +68,7 @@ export class KeepAlive {
   readonly ended: Promise<void>;
   readonly #work = new Set<Promise<void>>();
 
-  constructor(core: Core) {
+  constructor(core: Pick<Core, "housekeeping">) {
     this.ended = Promise.resolve().then(async () => {
       while (this.isActive) await Promise.all(this.#work);
       await Promise.all(core.housekeeping);
@@ -83,7 +86,7 @@ export class KeepAlive {
   }
 }
 
-function warnOfFailure(core: Core, error: unknown): void {
+function warnOfFailure(core: OutboxSetup, error: unknown): void {
   warnOnce(core, "afterCommit failed", null, () => {
     log.warn(
       "the function in the setting afterCommit failed ({error}), so the host will not wait for background work. " +

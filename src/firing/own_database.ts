@@ -53,7 +53,11 @@ function verdictOn(core: Core, id: string): Verdict {
   return byId.get(id)!;
 }
 
-function compare(core: Core, theirs: string, verdict: Verdict): Promise<unknown> {
+function compare(
+  core: Pick<Core, "name" | "storage" | "background">,
+  theirs: string,
+  verdict: Verdict,
+): Promise<unknown> {
   const answered = withOutboxName(core.name, () =>
     core.storage.databaseId().then((ours) => {
       // A proxy may send the outbox's reads to a replica, which cannot say what its primary's id is.

@@ -38,7 +38,7 @@ async function commitAndFollowUp<R, Client>(
   onEnded?: () => void,
 ): Promise<R> {
   signal?.throwIfAborted();
-  rejectSelfDeadlock(core as Core, "open a transaction");
+  rejectSelfDeadlock(core.storage, "open a transaction");
   const { result, fired } = await commit(core, work, signal, onEnded);
   await runAfterCommit(core as Core, fired);
   return result;
@@ -50,7 +50,7 @@ export async function transactionInJoining<R>(core: Core, work: (tx: TxScope) =>
   const { result, fired } = await core.storage.reentering(() => commit(core, work));
   // On SQLite, `joining` holds back the outbox's other writes until it ends. Receivers may need to write, so the
   // post-commit work waits until then.
-  const joining = openTransaction(core)?.joining;
+  const joining = openTransaction(core.storage)?.joining;
   if (joining === undefined) await runAfterCommit(core, fired);
   else joining.deferred.push(() => runAfterCommit(core, fired));
   return result;
@@ -80,7 +80,7 @@ async function commit<R, Client>(
   } catch (error) {
     // The work may have replaced `DuplicateEvent` with an error of its own. An unknown outcome confirms nothing.
     if (scope?.duplicateOn !== undefined && !isThrown(error, DatabaseUnreachable)) {
-      await confirmAfterRollback(core as Core, scope.duplicateOn);
+      await confirmAfterRollback(core.storage, scope.duplicateOn);
     }
     throw error;
   } finally {

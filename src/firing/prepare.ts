@@ -1,7 +1,7 @@
 // Validates an event and builds its row: `encodeEvent`, then decoding if that is needed, then `prepare`. Decoding is a
 // step of its own because only it can be asynchronous, which `fire` awaits and `fireSync` refuses.
 
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { PayloadUndecodable } from "../declaration/codec.ts";
 import type { AnyEventDefinition, EventInstance } from "../declaration/event.ts";
 import { type DeclaredPayload, decodeDeclared, removeUndeclared } from "../declaration/fields/declared_fields.ts";
@@ -27,6 +27,7 @@ import {
   suppressionOf,
 } from "./ambient.ts";
 import { ChainCounts } from "./chain_counts.ts";
+import type { Registry } from "../declaration/registry.ts";
 
 const log = logger(["firing"]);
 // A larger payload is probably a copy of a whole object.
@@ -64,8 +65,8 @@ export interface Prepared {
 }
 
 /** Returns null for an event that a surrounding block discards. */
-export function encodeEvent(core: Core, event: EventInstance): Encoded | null {
-  const definition = declaredIn(core, event);
+export function encodeEvent(core: Pick<Core, "registry" | "settings">, event: EventInstance): Encoded | null {
+  const definition = declaredIn(core.registry, event);
   const scopeValues = ambient()?.scope ?? NO_SCOPE;
   const suppression = suppressionOf(scopeValues, definition.name);
   if (suppression && !suppression.record) return null;
@@ -120,7 +121,7 @@ function decodeNonJson(
  * @param declared the result of `decodeForFire`, if the event needs decoding
  */
 export function prepare(
-  core: Core,
+  core: OutboxSetup & Pick<Core, "traceContext">,
   encoded: Encoded,
   declared: DeclaredPayload | undefined,
   { cause, dedupeKey, occurredAt }: FireDetails,
@@ -163,7 +164,7 @@ function warnIfLarge(eventName: string, payload: string): void {
   });
 }
 
-function traceOf({ traceContext }: Core, cause: Cause | undefined): string | null {
+function traceOf({ traceContext }: Pick<Core, "traceContext">, cause: Cause | undefined): string | null {
   if (traceContext === undefined) return null;
   // `openTelemetry()` reads the cause from the async context, which a callback that calls `fire(ctx)` may have lost.
   return cause?.trace === undefined ? traceContext() : runWithCause(cause, traceContext);
@@ -174,17 +175,17 @@ function encodeFacts(scopeValues: ScopeValues): string | null {
   return JSON.stringify(scopeValues.facts);
 }
 
-function declaredIn(core: Core, event: EventInstance): AnyEventDefinition {
+function declaredIn(registry: Registry, event: EventInstance): AnyEventDefinition {
   const definition = event?.definition;
   if (typeof definition !== "function") {
     throw new TypeError(
       "Cannot fire: expected what a declared event returns for a payload, such as OrderPlaced({ ... })",
     );
   }
-  if (core.registry.events.get(definition.name) !== definition) {
-    const advice = core.registry.events.has(definition.name)
+  if (registry.events.get(definition.name) !== definition) {
+    const advice = registry.events.has(definition.name)
       ? `it has another declaration of that name, so declare the event once and import it. ${RELOAD_ADVICE}`
-      : core.registry.isPlainProducer
+      : registry.isPlainProducer
       ? "list it in events"
       : "list all of its receivers here, as in the relay, or list no receivers at all and name it in events. Only if no " +
         "process has a receiver for it, add it to events beside the other receivers";

@@ -9,6 +9,7 @@ import { deliveryRow, type Due, DUE_NOW, dueOf, targetsOf } from "./deliveries.t
 import { InlineContext } from "./inline_context.ts";
 import { ownTransaction } from "./own_transaction.ts";
 import { keyOf } from "./prepare.ts";
+import type { Backend } from "../storage/contract/backend.ts";
 
 const ROLLED_BACK = new Error("dry run rolled back");
 
@@ -50,21 +51,21 @@ export async function deliveriesOfStored(
     await ownTransaction(core, async (scope) => {
       const context = new InlineContext(core, row, receiver.key, scope);
       if (callsDue) due = await dueOf(receiver, decoded, context);
-      targets = given ?? await targetsOf(core, receiver, decoded, context);
+      targets = given ?? await targetsOf(core.settings, receiver, decoded, context);
       if (dryRun) throw ROLLED_BACK;
     }).catch((error) => {
       if (error !== ROLLED_BACK) throw error;
     });
   }
   const at = firedAt === undefined ? DUE_NOW : countedFrom(firedAt, due);
-  return Array.from(targets, (target) => deliveryRow(core, { id: event.id, key }, receiver, target, at));
+  return Array.from(targets, (target) => deliveryRow(core.settings, { id: event.id, key }, receiver, target, at));
 }
 
 /**
  * Whether a suppressed event was fired from SQL, and has not been accepted. It may then go only to the intake, because
  * its payload is not validated, still has its undeclared fields, and would have its long numbers rounded.
  */
-export async function awaitsIntake({ storage }: Core, eventId: string): Promise<boolean> {
+export async function awaitsIntake(storage: Backend, eventId: string): Promise<boolean> {
   return (await storage.findDeliveries({ eventId, receiverKey: INTAKE_KEY })).length > 0;
 }
 

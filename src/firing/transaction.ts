@@ -137,7 +137,7 @@ export class TxScope<Client = unknown> implements Tx<Client>, FiringSource {
    * nothing more, because its rollback is followed by the write of its outcome.
    */
   async confirmDuplicate(server: string): Promise<void> {
-    if (this.#joined) await confirmBesideJoined(this.core, server);
+    if (this.#joined) await confirmBesideJoined(this.core.storage, server);
     else this.duplicateOn = server;
   }
 

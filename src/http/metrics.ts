@@ -1,5 +1,5 @@
 import { versions } from "node:process";
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
 import type { AttemptOutcome, AttemptReport } from "../util/observers.ts";
 import { currentTime, type GaugeSnapshot } from "../operations/monitor/monitoring.ts";
@@ -24,11 +24,11 @@ interface Tally {
  */
 export class Metrics {
   readonly registry: MetricFamily[] = [];
-  readonly #core: Core;
+  readonly #core: Pick<Core, "registry" | "clock" | "liveness">;
   readonly #instruments: Instruments;
   readonly #tallies = new Map<string, Tally>();
 
-  constructor(core: Core) {
+  constructor(core: OutboxSetup & Pick<Core, "observers" | "liveness">) {
     this.#core = core;
     this.#instruments = createInstruments(this.registry);
     const { app, release } = core.identity;
@@ -59,7 +59,7 @@ export class Metrics {
       this.#setBacklogGauges(snapshot);
       this.#setMissedGauge(snapshot);
       this.#setInboxGauges(snapshot);
-      gaugesAge.set({}, Math.max(0, Number(currentTime(this.#core) - snapshot.takenAt) / 1e6));
+      gaugesAge.set({}, Math.max(0, Number(currentTime(this.#core.clock) - snapshot.takenAt) / 1e6));
     }
     return this.registry;
   }
@@ -181,13 +181,13 @@ export class Metrics {
   }
 }
 
-const metricsByCore = new WeakMap<Core, Metrics>();
+const metricsByCore = new WeakMap<OutboxSetup, Metrics>();
 
 /**
  * Returns the metrics shared by all health apps of an outbox. They are not stored on `Core`, which must not depend on
  * this optional module.
  */
-export function metricsOf(core: Core): Metrics {
+export function metricsOf(core: OutboxSetup & Pick<Core, "observers" | "liveness">): Metrics {
   let metrics = metricsByCore.get(core);
   if (metrics === undefined) {
     metricsByCore.set(core, metrics = new Metrics(core));

@@ -1,7 +1,7 @@
-import type { Core } from "../core.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { type Duration, positive } from "../util/duration.ts";
 import { requireToken } from "./token.ts";
+import type { ResolvedSettings } from "../declaration/settings.ts";
 
 const OPTIONS = ["signal", "patience", "timeout", "maxAge", "token", "deadline", "concurrency"];
 
@@ -43,11 +43,11 @@ export interface ResolvedCreateHealthAppOptions {
  * @throws {TypeError | RangeError} naming the option and what is allowed
  */
 export function resolveCreateHealthAppOptions(
-  core: Core,
+  settings: ResolvedSettings,
   options: CreateHealthAppOptions,
 ): ResolvedCreateHealthAppOptions {
   rejectUnknownOptions(options, OPTIONS, "make the health app");
-  const { signal, token, concurrency = core.settings.concurrency } = options;
+  const { signal, token, concurrency = settings.concurrency } = options;
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   if (token !== undefined) requireToken(token);
   return {

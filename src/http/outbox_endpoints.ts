@@ -27,15 +27,15 @@ export interface OutboxEndpoints {
 export function endpointsOf(outbox: Outbox, options: CreateHealthAppOptions): OutboxEndpoints {
   const core = coreOf(outbox, "make the health app");
   const { name } = core;
-  const resolved = resolveCreateHealthAppOptions(core, options);
+  const resolved = resolveCreateHealthAppOptions(core.settings, options);
   const { signal, livenessTimeoutMs, timeoutMs, maxAgeMs, token } = resolved;
   const metrics = metricsOf(core);
   const labels: MetricLabels = name === undefined ? {} : { outbox: name };
   const cached = <T>(query: () => Promise<T>, maxAgeMs: number) =>
     new CachedQuery(() => withOutboxName(name, query), { timeoutMs, maxAgeMs });
   const queries = {
-    schema: cached(() => pendingMigrations(core), 0),
-    readOnly: cached(() => isReadOnly(core), 0),
+    schema: cached(() => pendingMigrations(core.storage), 0),
+    readOnly: cached(() => isReadOnly(core.storage), 0),
     rights: cached(() => missingPrivileges(core), PRIVILEGES_MAX_AGE_MS),
   };
   const gauges = cached(() => gaugeSnapshot(core), maxAgeMs);

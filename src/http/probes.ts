@@ -1,6 +1,6 @@
 import type { Core } from "../core.ts";
 import { DatabaseUnreachable, MigrationsDiffer, MigrationsMissing } from "../errors.ts";
-import type { BrokerOutage } from "../util/liveness.ts";
+import type { BrokerOutage, Liveness } from "../util/liveness.ts";
 import { errorType } from "../util/log.ts";
 import type { MissingPrivilege } from "../storage/contract/access.ts";
 import type { Migration } from "../storage/contract/storage.ts";
@@ -19,7 +19,7 @@ export interface ProbeResult<Body = { readonly status: string } & Readonly<Recor
  * @param livenessTimeoutMs how late a heartbeat may be, and how long the application has to restart a worker that
  * could not use its database or broker
  */
-export function checkLiveness({ liveness }: Core, livenessTimeoutMs: number): ProbeResult {
+export function checkLiveness({ liveness }: Pick<Core, "liveness">, livenessTimeoutMs: number): ProbeResult {
   const loopProblems = liveness.relays.flatMap(({ loops, isWaitingForLock }) =>
     loops.flatMap(({ name, gaveUp, lateMs }) => {
       if (gaveUp) return [`loop ${name} gave up`];
@@ -52,13 +52,13 @@ export interface ReadinessQueries {
  * A consumer that ended with rejected credentials fails the probe, so that a release with a wrong password is stopped.
  */
 export async function checkReadiness(
-  core: Core,
+  core: Pick<Core, "databaseCheck" | "liveness">,
   queries: ReadinessQueries,
   stop: AbortSignal | undefined,
 ): Promise<ProbeResult> {
   if (stop?.aborted || core.liveness.isDraining) return { ok: false, body: { status: "draining" } };
   const problem = core.liveness.workers.failures.find(({ isBrokerFailure }) => !isBrokerFailure)?.description ??
-    findRejectedConsumer(core) ??
+    findRejectedConsumer(core.liveness) ??
     findDatabaseOutage(core) ??
     await findDatabaseProblem(queries, core.liveness.relays.length > 0, core.liveness.isWriter) ??
     findPermanentError(core);
@@ -71,7 +71,7 @@ export async function checkReadiness(
  * Reads the outages, because the workers' failures are forgotten as soon as a restart begins. In a restart loop, the
  * probe would then pass during each attempt, and one pass is enough for a rollout to continue.
  */
-function findRejectedConsumer({ liveness }: Core): string | undefined {
+function findRejectedConsumer(liveness: Liveness): string | undefined {
   const outage = liveness.brokerOutages.values().find(({ endedByCredentials }) => endedByCredentials);
   return outage && describeOutage(outage);
 }
@@ -84,12 +84,12 @@ function describeOutage({ name, cause }: BrokerOutage): string {
  * Describes a database outage that a worker in this process has met. Readiness checks this first, because the worker
  * knows the cause, whereas the probe's own query might only time out, or even succeed.
  */
-function findDatabaseOutage({ liveness: { databaseError } }: Core): string | undefined {
+function findDatabaseOutage({ liveness: { databaseError } }: Pick<Core, "liveness">): string | undefined {
   if (!(databaseError instanceof DatabaseUnreachable)) return undefined;
   return `work is waiting for the database (${errorType(databaseError)})`;
 }
 
-function findPermanentError(core: Core): string | undefined {
+function findPermanentError(core: Pick<Core, "databaseCheck" | "liveness">): string | undefined {
   const { liveness } = core;
   const { databaseCheck } = core;
   // Report a failed database check only if a relay runs here. Nothing else repeats the check, so the probe would keep

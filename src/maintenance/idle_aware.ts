@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { ALL_EVENTS } from "../storage/sql/fragments.ts";
 import type { UpkeepTask } from "./upkeep.ts";
@@ -16,7 +16,10 @@ const MAX_IDLE_MS = 55 * 60_000;
  *
  * This misses operators' changes and other processes' deliveries, so the task also runs in full about once an hour.
  */
-export function idleAware(core: Core, run: (isIdle: boolean, signal: AbortSignal) => Promise<void>): UpkeepTask["run"] {
+export function idleAware(
+  core: OutboxSetup & Pick<Core, "observers">,
+  run: (isIdle: boolean, signal: AbortSignal) => Promise<void>,
+): UpkeepTask["run"] {
   let previous: string | undefined;
   let runsSinceActivity = 0;
   let fullRunAt = -Infinity;
@@ -34,7 +37,7 @@ export function idleAware(core: Core, run: (isIdle: boolean, signal: AbortSignal
 }
 
 /** Identifies the newest event and this process's latest settlement. */
-async function latestActivity(core: Core): Promise<string> {
+async function latestActivity(core: OutboxSetup & Pick<Core, "observers">): Promise<string> {
   const [newest] = await core.storage.queries(eventLogQueries).headers({ ...ALL_EVENTS, order: "desc" }, {}, 1);
   return `${newest?.id} ${deliveryStateOf(core).settledAttempts}`;
 }

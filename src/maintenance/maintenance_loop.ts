@@ -32,7 +32,7 @@ export async function runMaintenance(
   watchdog: LoopWatchdog,
 ): Promise<void> {
   const { batcher } = pipeline.completer;
-  const roundMs = roundMsOf(core);
+  const roundMs = roundMsOf(core.settings);
   const backoff = new ErrorBackoff(core.settings.pollMs);
   await using upkeep = upkeepOf(core, "round", signal);
   while (!signal.aborted) {

@@ -1,5 +1,5 @@
 /** Runs the search for missed events in relays and passes, saves it, and logs each new gap. */
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { reportOf } from "../operations/missed/report.ts";
 import { MissedEventSearch } from "../operations/missed/search.ts";
 import { DatabaseUnreachable } from "../errors.ts";
@@ -27,16 +27,16 @@ interface LoggedGap {
   readonly advice: string;
 }
 
-const createWatch = (core: Core): MissedEventWatch => new MissedEventWatch(core);
+const createWatch = (core: OutboxSetup & Pick<Core, "observers">): MissedEventWatch => new MissedEventWatch(core);
 
 /** The watch that an outbox's relays and passes share. */
-export function missedEventWatchOf(core: Core): MissedEventWatch {
+export function missedEventWatchOf(core: OutboxSetup & Pick<Core, "observers">): MissedEventWatch {
   return stateOf(core, createWatch);
 }
 
 /** No method rejects, because deliveries do not depend on the search. */
 class MissedEventWatch {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #searchInPass: UpkeepTask["run"];
   /** By the name of the gap's listing. */
   #logged = new Map<string, LoggedGap>();
@@ -45,7 +45,7 @@ class MissedEventWatch {
   #dueAt: number;
   #hasSearched = false;
 
-  constructor(core: Core) {
+  constructor(core: OutboxSetup & Pick<Core, "observers">) {
     this.#core = core;
     this.#searchInPass = idleAware(core, (isIdle, signal) => this.#search(isIdle, PASS_LIMIT_MS, signal));
     this.#dueAt = core.clock.monotonic() + PASS_INTERVAL_MS;

@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { hasSqlState } from "../storage/connection/errors.ts";
 import { UNLIMITED_MS } from "../util/duration.ts";
 import { errorType, logger } from "../util/log.ts";
@@ -14,12 +14,12 @@ const INSUFFICIENT_PRIVILEGE = "42501";
  * holding the lock on a delivery, which no other relay can then claim. This asks the storage to end such sessions once
  * they have outlasted their receiver's timeout.
  */
-export async function endStalled(core: Core): Promise<void> {
+export async function endStalled(core: OutboxSetup): Promise<void> {
   const { registry, storage } = core;
   const keys = registry.router ? [...registry.durableKeys, registry.router.key] : registry.durableKeys;
   const limits = keys.map((key) => {
     // The same timeout that the receiver's transactions set on the server.
-    return [key, timeoutOf(core, registry.find(key)) ?? UNLIMITED_MS];
+    return [key, timeoutOf(core.settings, registry.find(key)) ?? UNLIMITED_MS];
   });
   if (limits.length > 0) await logEndedSessions(storage.endStalled(Object.fromEntries(limits)));
 }

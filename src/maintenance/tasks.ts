@@ -1,5 +1,5 @@
 /** Lists an outbox's periodic maintenance tasks, and when each may run. `Upkeep` schedules them. */
-import type { Core } from "../core.ts";
+import type { Core, OutboxSetup } from "../core.ts";
 import { maintainOrderKeys } from "../delivery/fetcher/missing_order_keys.ts";
 import { missingPrivileges } from "../operations/monitor/privileges.ts";
 import { CleanupPlan, EXPIRY_STEPS } from "../operations/prune/cleanup_plan.ts";
@@ -17,6 +17,7 @@ import { trackWrite } from "../util/background.ts";
 import { stateOf } from "../util/resettable_state.ts";
 import { orphanReopenerOf } from "../delivery/orphan_reopener.ts";
 import { announcerOf } from "../announcing/announcer.ts";
+import type { ResolvedSettings } from "../declaration/settings.ts";
 
 const log = logger(["relay"]);
 
@@ -37,7 +38,7 @@ type Occasion =
  * The time between the rounds of a relay's maintenance loop. Each round announces the relay's receivers, and must come
  * well within `orphanAfter`, or other relays would take those receivers for removed and orphan their rows.
  */
-export function roundMsOf({ settings }: Core): number {
+export function roundMsOf(settings: ResolvedSettings): number {
   return Math.min(settings.orphanAfterMs / 3, MAX_ROUND_MS);
 }
 
@@ -45,7 +46,7 @@ export function roundMsOf({ settings }: Core): number {
 export function tasksOf(core: Core, occasion: Occasion, onPruned: (events: number) => void = () => {}): UpkeepTask[] {
   const { settings, registry } = core;
   // These tasks should run in every round. With a whole round as their interval, an early timer would skip one.
-  const everyMs = roundMsOf(core) / 2;
+  const everyMs = roundMsOf(settings) / 2;
   const tasks: (UpkeepTask & { readonly on: readonly Occasion[] })[] = [
     // If this query fails, the next announcement logs the reason.
     { name: "check privileges", on: ["round"], everyMs, run: () => missingPrivileges(core).catch(() => {}) },
@@ -108,7 +109,11 @@ async function announceAndRunUpkeep(core: Core): Promise<void> {
 }
 
 /** Prunes by the outbox's settings until done or aborted. Returns the number of events. */
-async function pruneExpired(core: Core, isIdle: boolean, signal: AbortSignal): Promise<number> {
+async function pruneExpired(
+  core: OutboxSetup & Pick<Core, "wake">,
+  isIdle: boolean,
+  signal: AbortSignal,
+): Promise<number> {
   const { policy, declarations } = await readPrunePolicy(core);
   // If the process is idle, nothing has changed since the last recheck.
   await using cursors = new PruneCursors(core, declarations, isIdle ? 0 : RECHECKED_PAGES);

@@ -2,7 +2,7 @@ import type { Tx } from "../declaration/context.ts";
 import { type Duration, optional } from "../util/duration.ts";
 import { rejectUnknownOptions, requireInteger } from "../util/validation.ts";
 import { type Instant, type InstantLike, instantOf } from "../util/instant.ts";
-import type { Core, Outbox } from "../core.ts";
+import type { Core, Outbox, OutboxSetup } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { type LaneSelection, receiversOf, requireLane, servesLane, servesOrphans } from "../delivery/lanes.ts";
 import { DEFAULT_LANE } from "../declaration/lanes.ts";
@@ -24,6 +24,7 @@ import { completesWithin, untilAborted } from "../util/timeout.ts";
 import { startUpkeep } from "../maintenance/tasks.ts";
 import { missedEventWatchOf } from "../maintenance/missed_events.ts";
 import { trackWrite } from "../util/background.ts";
+import type { ResolvedSettings } from "../declaration/settings.ts";
 
 const log = logger(["delivery"]);
 
@@ -103,7 +104,7 @@ export function deliverPending(into: Outbox | Tx, options: DeliverPendingOptions
 async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): Promise<DeliveryCounts> {
   const { now, deadlineMs } = validateOptions(options);
   using deadline = deadlineMs === undefined ? undefined : startDeadline(target.core, deadlineMs, options.signal);
-  const request = requestOf(target.core, options, now, deadline);
+  const request = requestOf(target.core.settings, options, now, deadline);
   const counts = await deliverDue(target, request);
   await searchForMissedEvents(target, counts, request.stop);
   return counts;
@@ -112,7 +113,7 @@ async function deliver(target: DeliveryTarget, options: DeliverPendingOptions): 
 /** Claims and delivers until nothing is due, for `deliverPending` and `drainOutbox`. */
 export async function deliverDue(target: DeliveryTarget, request: DueRequest): Promise<DeliveryCounts> {
   requireInteger(request.concurrency, 1, 1000, "the option concurrency");
-  requireLane(target.core, request.lane);
+  requireLane(target.core.registry, request.lane);
   // The check needs a connection, and the caller's transaction may hold the only one.
   if (!target.within && !request.stop?.aborted) await target.core.databaseCheck.requireOnce();
   using pipeline = createPipeline(target, request);
@@ -294,7 +295,7 @@ function createPipeline({ core, within }: DeliveryTarget, request: DueRequest): 
     ...request,
     within,
     concurrency: clampedConcurrency(core.storage, request.concurrency),
-    receivers: request.receivers ?? receiversOf(core, request.lane),
+    receivers: request.receivers ?? receiversOf(core.registry, request.lane),
     exhaustive: true,
     // A single claim must take as many rows as the caller asked for, oldest first.
     ...request.once && { maxBytes: Infinity, claimsInDueOrder: true },
@@ -344,7 +345,7 @@ function validateOptions(options: DeliverPendingOptions): { now: Instant | undef
 
 /** Applies the defaults. */
 function requestOf(
-  { settings }: Core,
+  settings: ResolvedSettings,
   options: DeliverPendingOptions,
   now: Instant | undefined,
   deadline: Deadline | undefined,
@@ -373,7 +374,11 @@ interface Deadline extends Disposable {
   fits(receiverKey: string): boolean;
 }
 
-function startDeadline(core: Core, ms: number, signal: AbortSignal | undefined): Deadline {
+function startDeadline(
+  core: OutboxSetup & Pick<Core, "observers">,
+  ms: number,
+  signal: AbortSignal | undefined,
+): Deadline {
   const durations = deliveryStateOf(core).trackDurations();
   const controller = new AbortController();
   const endsAt = performance.now() + ms;

@@ -86,7 +86,11 @@ async function runTask(core: Core, message: TaskMessage, options: DeliverTaskOpt
  * A relay leaves a row in the queue only once it is due and within its limits, so it does not matter which message
  * arrives. Requiring the latest claim's would starve a row that is enqueued again before each message arrives.
  */
-function mayTake(core: Core, message: TaskMessage, row: DeliveryRecord | undefined): row is DeliveryRecord {
+function mayTake(
+  core: Pick<Core, "name">,
+  message: TaskMessage,
+  row: DeliveryRecord | undefined,
+): row is DeliveryRecord {
   // `deliverOne` runs a scheduled row early, under a lease that may happen to end when the row is due.
   if (!row || !isInTaskQueue(row) || row.dueAt === row.availableAt) return false;
   // Ids repeat among outboxes, so unless the names agree, only the claim shows whose message this is.

@@ -11,12 +11,12 @@ const RECENT_MS = 150_000;
 
 /** Looks for a lock on a relay's tables when asked, and logs its start and end. */
 export class LockMonitor {
-  readonly #core: Core;
+  readonly #core: Pick<Core, "storage" | "clock">;
   #isLocked = false;
   #lookedAt = -Infinity;
   #looking: Promise<void> | undefined;
 
-  constructor(core: Core) {
+  constructor(core: Pick<Core, "storage" | "clock">) {
     this.#core = core;
   }
 

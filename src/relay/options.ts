@@ -71,11 +71,14 @@ export interface ResolvedRunRelayOptions {
  *
  * @throws {TypeError | RangeError} naming the option and what is allowed
  */
-export function resolveRunRelayOptions(core: Core, options: RunRelayOptions): ResolvedRunRelayOptions {
+export function resolveRunRelayOptions(
+  core: Pick<Core, "registry" | "settings">,
+  options: RunRelayOptions,
+): ResolvedRunRelayOptions {
   rejectUnknownOptions(options, OPTIONS, "run a relay");
   const { concurrency = core.settings.concurrency, batchSize = core.settings.batchSize, passes } = options;
   const { lane = DEFAULT_LANE, signals = false, waitForDatabase = false } = options;
-  requireLane(core, lane);
+  requireLane(core.registry, lane);
   requireInteger(concurrency, 1, 1000, "the option concurrency");
   requireInteger(batchSize, 1, 1000, "the option batchSize");
   requireFlag(signals, "run a relay", "signals");

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { type Core, coreOf, isOutboxRecord, listOutboxes, type Outbox } from "../core.ts";
 import type { DeliveryCounts } from "../delivery/completer/completer.ts";
 import { Heartbeat } from "../maintenance/heartbeat.ts";
@@ -12,7 +13,6 @@ import { type ResolvedRunRelayOptions, resolveRunRelayOptions, type RunRelayOpti
 import { describeRelay, INVALID_RELAY } from "./registration.ts";
 import { DEFAULT_LANE } from "../declaration/lanes.ts";
 import { servesLane } from "../delivery/lanes.ts";
-import { keepRetryingMessages } from "./message_retries.ts";
 import { shutDown } from "./shutdown.ts";
 import { onStop } from "./signals.ts";
 import { warnOfUnservedLanes } from "./unserved_lanes.ts";
@@ -21,6 +21,7 @@ import { withOutboxName } from "../util/outbox_name.ts";
 import { runSeveral } from "./several.ts";
 import { trackAcrossReloads } from "../util/hot_reload.ts";
 import { requireSuccess } from "../retry/returned_value.ts";
+import type { ConsumerList, KeepRetryingOptions } from "../declaration/consumer_list.ts";
 
 const log = logger(["relay"]);
 
@@ -122,7 +123,7 @@ async function runOne(
   };
   using _reloads = trackAcrossReloads("a relay", signal);
   using _readiness = core.liveness.watch(() => startup.error);
-  return await core.liveness.workers.run(describeRelay(core, lane, startup), options.signal, async () => {
+  return await core.liveness.workers.run(describeRelay(core.registry, lane, startup), options.signal, async () => {
     const counts = await startup.run(start);
     otherFailed?.throwIfAborted();
     return counts ?? {};
@@ -140,7 +141,7 @@ async function runUntilStopped(core: Core, options: ResolvedRunRelayOptions): Pr
     using _readiness = core.liveness.watch(() => loop.databaseError);
     const graceExpired = new AbortController();
     const running = runLoops(core, loop, { ...options, interrupt: graceExpired.signal }, liveness, heartbeat);
-    await shutDown(core, pipeline, running, { ...options, graceExpired });
+    await shutDown(core.clock, pipeline, running, { ...options, graceExpired });
     return pipeline.completer.counts;
   } finally {
     core.liveness.end(liveness);
@@ -179,7 +180,7 @@ async function runLoops(
     laneCheck = warnOfUnservedLanes(core, options.lane, options.signal, signal);
     const retriesMessages = servesLane(options.lane, DEFAULT_LANE);
     if (retriesMessages && options.passes === Infinity) {
-      messageRetries = keepRetryingMessages(core, { ...options, signal }).catch((error) => {
+      messageRetries = keepRetryingMessages(core.consumers, { ...options, signal }).catch((error) => {
         liveness.begin("retry messages").giveUp();
         logGivenUp("retry messages", error);
       });
@@ -211,4 +212,13 @@ async function supervise(watchdog: LoopWatchdog, loop: Promise<void>): Promise<v
 
 function logGivenUp(loop: string, error: unknown): void {
   log.error("the relay's loop {loop} gave up with {error}; restart the process", { loop, error: errorType(error) });
+}
+
+/** Retries the parked messages of the outbox's consumers until the signal aborts, and waits for running handlers. */
+async function keepRetryingMessages(consumers: ConsumerList, options: KeepRetryingOptions): Promise<void> {
+  while (!options.signal.aborted) {
+    const signal = AbortSignal.any([options.signal, consumers.changed]);
+    const loops = consumers.withoutWorker.map((consumer) => consumer.keepRetrying({ ...options, signal }));
+    await Promise.all(signal.aborted ? loops : [...loops, once(signal, "abort")]);
+  }
 }

@@ -1,6 +1,5 @@
-import type { Core } from "../core.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
-import { timersOf } from "../util/clock.ts";
+import { type Clock, timersOf } from "../util/clock.ts";
 import { logger } from "../util/log.ts";
 import { summarizeByReceiver } from "../delivery/scheduler/scheduler.ts";
 import { shareErrorClasses } from "../util/copies.ts";
@@ -37,13 +36,13 @@ interface ShutdownOptions {
  * Without a grace period, it waits for as long as the handlers and the database take.
  */
 export async function shutDown(
-  core: Core,
+  clock: Clock,
   { scheduler, completer }: DeliveryPipeline,
   work: Promise<void>,
   { signal, graceMs, graceExpired }: ShutdownOptions,
 ): Promise<void> {
   await untilAborted(work, signal);
-  const timers = timersOf(core.clock);
+  const timers = timersOf(clock);
   if (await completesWithin(work, graceMs ?? SLOW_SHUTDOWN_WARNING_MS, timers)) return;
   if (graceMs === undefined) {
     log.warn("shutdown is waiting for unfinished deliveries: {receivers}; set grace to limit the wait", {

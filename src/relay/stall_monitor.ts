@@ -264,7 +264,7 @@ export class StallMonitor {
     const forMs = Math.round(now - watch.unheld.since);
     const receiver = registry.receivers.get(receiverKey)!;
     // A lock lasts at most until the receiver's timeout. Publishers open no transaction.
-    const lockedMs = mayBeLocked && !receiver.policy.publishes ? timeoutOf(this.#core, receiver) ?? Infinity : 0;
+    const lockedMs = mayBeLocked && !receiver.policy.publishes ? timeoutOf(settings, receiver) ?? Infinity : 0;
     const isStalled = forMs >= Math.max(STALLED_AFTER_MS, 3 * settings.pollMs) + lockedMs;
     // A delivery that has only just come due must not hide why an older one waits.
     return isStalled ? { receiverKey, target, reason: "stalled", forMs } : waitFor(found.oldest);

@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { isUntaken, oldestQueuedTask, TASK_WORKER_HINT } from "../operations/inspect/queued_tasks.ts";
 import type { UntakenTask } from "../operations/monitor/workers.ts";
 import type { DeliveryRecord } from "../storage/contract/records.ts";
@@ -16,12 +16,12 @@ const UNTAKEN_AFTER_MS = 60_000;
  * enqueued again. So this follows one task of each receiver, across claims, until a worker takes it.
  */
 export class TaskMonitor {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #receivers: readonly string[];
   /** Each receiver's followed task as it was first seen, and the monotonic time of that. */
   readonly #followed = new Map<string, { readonly task: DeliveryRecord; readonly since: number }>();
 
-  constructor(core: Core, receivers: readonly string[]) {
+  constructor(core: OutboxSetup, receivers: readonly string[]) {
     this.#core = core;
     this.#receivers = receivers.filter((key) => core.registry.receivers.get(key)!.policy.site === "task");
   }

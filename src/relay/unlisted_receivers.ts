@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { readForeignReceivers } from "../delivery/fetcher/foreign_receivers.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../storage/contract/intake.ts";
 import { ROUTER_KEY } from "../storage/contract/routing.ts";
@@ -16,10 +16,10 @@ const UNLISTED_AFTER_MS = 90_000;
 export const UNLISTED_CHECK_MS = 20_000;
 
 /** Warns once about each receiver whose deliveries are on their way to being orphaned, as after a rollback. */
-export async function warnOfUnlistedReceivers(core: Core): Promise<void> {
+export async function warnOfUnlistedReceivers(core: OutboxSetup): Promise<void> {
   const { storage, registry, clock } = core;
   // After an outage, other processes need time to announce their receivers again.
-  if (announcerOf(core).announcingForMs < roundMsOf(core) / 2) return;
+  if (announcerOf(core).announcingForMs < roundMsOf(core.settings) / 2) return;
   const unlisted =
     (await storage.unlistedReceivers([...registry.durableKeys, ROUTER_KEY], UNLISTED_AFTER_MS, clock.now()))
       .filter((key) => !hasWarned(core, "unlisted", key));

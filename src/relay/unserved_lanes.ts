@@ -1,4 +1,4 @@
-import type { Core } from "../core.ts";
+import type { OutboxSetup } from "../core.ts";
 import { type LaneSelection, lanesOf, receiversOf, servesLane } from "../delivery/lanes.ts";
 import { liveRelays } from "../operations/monitor/workers.ts";
 import { realSleep } from "../util/clock.ts";
@@ -18,23 +18,25 @@ const STARTUP_MS = 15_000;
  * @param ended aborts when the relay ends for any reason, such as its last pass
  */
 export async function warnOfUnservedLanes(
-  core: Core,
+  core: OutboxSetup,
   served: LaneSelection,
   stopped: AbortSignal,
   ended: AbortSignal,
   startupMs: number = STARTUP_MS,
 ): Promise<void> {
-  const others = lanesOf(core).filter((lane) => !servesLane(served, lane) && receiversOf(core, lane).length > 0);
+  const others = lanesOf(core.registry).filter((lane) =>
+    !servesLane(served, lane) && receiversOf(core.registry, lane).length > 0
+  );
   if (others.length === 0) return;
   await realSleep(startupMs, ended);
   if (stopped.aborted) return;
   const { storage, clock } = core;
   try {
-    const relays = await liveRelays(core, clock.now());
+    const relays = await liveRelays(storage, clock.now());
     for (const lane of others) {
       if (relays.some(({ app, lanes }) => app === core.identity.app && lanes.includes(lane))) continue;
       // After a short run, other relays may have no heartbeat yet, so only waiting work counts as evidence.
-      if (ended.aborted && await storage.nextDue(receiversOf(core, lane), clock.now()) !== 0) continue;
+      if (ended.aborted && await storage.nextDue(receiversOf(core.registry, lane), clock.now()) !== 0) continue;
       log.warn(
         "found no running relay that serves lane {lane}; unless a scheduled job delivers it, start one with " +
           "{option}, or serve every lane with --all-lanes (in runRelay, lane: null)",

@@ -172,7 +172,10 @@ function attributesOf(ctx: DeliveryContext): Record<string, string | number> {
 }
 
 /** Hides the event's private values. A context that the application made itself has no stored event. */
-function masked({ core, event }: DeliveryContext & { core?: Core; event?: EventRecord }, text: string): string {
+function masked(
+  { core, event }: DeliveryContext & { core?: Pick<Core, "registry">; event?: EventRecord },
+  text: string,
+): string {
   const values = core && event ? storedPrivateValues(core.registry, event) : [];
   return values.length === 0 ? text : identifierMaskOf(values)(text);
 }

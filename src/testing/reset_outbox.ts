@@ -8,6 +8,8 @@ import { untilAborted } from "../util/timeout.ts";
 import { rejectUnknownOptions, requireFlag } from "../util/validation.ts";
 import { findOtherUse, recordTestUse } from "./test_tables.ts";
 import { testQueries } from "./queries.ts";
+import type { Backend } from "../storage/contract/backend.ts";
+import type { Liveness } from "../util/liveness.ts";
 
 const WHAT = "reset the outbox";
 
@@ -63,7 +65,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
         "If this data is disposable, pass { allowOutsideTests: true }",
     );
   }
-  if (openTransaction(core) !== undefined || ambient()?.cause !== undefined) {
+  if (openTransaction(core.storage) !== undefined || ambient()?.cause !== undefined) {
     throw new Error(`Cannot ${WHAT} inside a transaction or receiver, which it would wait for; call it between tests`);
   }
   signal.throwIfAborted();
@@ -72,7 +74,7 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
 
   const pending = await core.storage.pendingMigrations();
   if (pending.length > 0) throw new MigrationsMissing(core.storage, pending);
-  if (!allowOutsideTests) await requireTestTables(core);
+  if (!allowOutsideTests) await requireTestTables(core.storage);
   await core.storage.queries(testQueries).deleteAllRows();
   await recordTestUse(core);
   resetState(core);
@@ -81,11 +83,11 @@ export async function resetOutbox(outbox: Outbox, options: ResetOutboxOptions = 
   core.liveness.brokerOutages.clear();
 }
 
-async function requireTestTables(core: Core): Promise<void> {
-  const otherUse = await findOtherUse(core);
+async function requireTestTables(storage: Backend): Promise<void> {
+  const otherUse = await findOtherUse(storage);
   if (otherUse === undefined) return;
   throw new Error(
-    `Cannot ${WHAT}: the tables at ${core.storage.address} may be live, because ${otherUse}. ` +
+    `Cannot ${WHAT}: the tables at ${storage.address} may be live, because ${otherUse}. ` +
       "Give the tests a database of their own, whose name ends in _test, and set NODE_ENV=test in the processes " +
       "that they start. " +
       "If this data is disposable, pass { allowOutsideTests: true } once",
@@ -95,14 +97,14 @@ async function requireTestTables(core: Core): Promise<void> {
 /** Work that outlived the reset would write into the next test. It may start more work, hence the loop. */
 async function finishBackgroundWork(core: Core): Promise<void> {
   do {
-    requireNoWorkers(core);
+    requireNoWorkers(core.liveness);
     await Promise.all(core.background);
     await commitWatcherOf(core).flush();
   } while (core.background.size > 0);
 }
 
 /** A worker holds claims, cursors and circuit breakers of its own, which end only when it stops. */
-function requireNoWorkers({ liveness }: Core): void {
+function requireNoWorkers(liveness: Liveness): void {
   const [worker] = liveness.workers.running;
   if (worker === undefined) return;
   throw new Error(

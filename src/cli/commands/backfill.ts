@@ -97,7 +97,7 @@ async function execute(args: Arguments): Promise<number> {
 
 function selectedNames(outbox: Outbox, { receiver, events }: Arguments): string[] {
   try {
-    return eventNamesFor(coreOf(outbox, "backfill"), receiver, nonEmpty(events));
+    return eventNamesFor(coreOf(outbox, "backfill").registry, receiver, nonEmpty(events));
   } catch (error) {
     throw new UsageError((error as Error).message);
   }

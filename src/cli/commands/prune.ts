@@ -65,7 +65,7 @@ async function execute({ app, dryRun, yes, json, ...args }: PruneArguments): Pro
       question(found) {
         total = found.events;
         if (found.events + found.deliveries === 0) return null;
-        const deletesDead = olderThan !== undefined || coreOf(outbox, "prune events").isRetentionSet;
+        const deletesDead = olderThan !== undefined || coreOf(outbox, "prune events").settings.isRetentionSet;
         return `Delete ${sizeOf(found)}${deletesDead ? ", dead ones included," : ""} from ${label}?`;
       },
       nothing: { events: 0, deliveries: 0 },

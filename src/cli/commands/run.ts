@@ -180,20 +180,20 @@ async function startOne(app: App, isOneOfSeveral: boolean, args: RunArguments): 
     app: app.name,
     database: app.database,
   });
-  const others = lanesOf(coreOf(app.outbox, "run a relay")).filter((lane) => !servesLane(served, lane));
+  const others = lanesOf(coreOf(app.outbox, "run a relay").registry).filter((lane) => !servesLane(served, lane));
   if (others.length > 0) log.info("what is owed in lane {lanes} is left to other relays", { lanes: others.join(", ") });
 }
 
 /** The lanes that the arguments ask for. Commas separate names, unless a declared name contains them. */
 function servedLanes(outbox: Outbox, { lane, allLanes }: Pick<RunArguments, "lane" | "allLanes">): LaneSelection {
   if (lane.length === 0) return allLanes ? null : DEFAULT_LANE;
-  const declared = lanesOf(coreOf(outbox, "run a relay"));
+  const declared = lanesOf(coreOf(outbox, "run a relay").registry);
   return lane.flatMap((given) => declared.includes(given) ? given : given.split(",").map((name) => name.trim()));
 }
 
 function requireKnownLane({ outbox, outboxName }: App, lane: LaneSelection): void {
   try {
-    requireLane(coreOf(outbox, "run a relay"), lane);
+    requireLane(coreOf(outbox, "run a relay").registry, lane);
   } catch (error) {
     throw new UsageError(`${outboxName === undefined ? "" : `[${outboxName}] `}${(error as Error).message}`);
   }

@@ -156,7 +156,7 @@ function statusLinks(
 }
 
 function actionsOf({ core, nowMs }: PageContext, delivery: ListedDelivery): DeliveryAction[] {
-  return applicableActions(core, delivery, hasStoredPayload(core, delivery), nowMs);
+  return applicableActions(core.registry, delivery, hasStoredPayload(core.registry, delivery), nowMs);
 }
 
 /**

@@ -71,7 +71,7 @@ export function deliveryItem(context: PageContext, delivery: ShownDelivery, orig
   // As in the lists, a delivery that a limit or pause postponed is pending, not scheduled.
   const shownStatus = status === "pending" && Number(delivery.dueAt) > context.nowMs ? "scheduled" : status;
   const isListed = context.core.registry.durableKeys.includes(receiver);
-  const actions = applicableActions(context.core, delivery, hasPayload, context.nowMs).map((action) => {
+  const actions = applicableActions(context.core.registry, delivery, hasPayload, context.nowMs).map((action) => {
     // Retry and requeue reject the name of a receiver that is not listed here, and the id is enough to select the row.
     const takesReceiver = isListed || (action !== "retry" && action !== "requeue");
     const fields = { ...takesReceiver && { receiver }, delivery: id, ...origin };

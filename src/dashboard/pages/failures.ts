@@ -27,7 +27,7 @@ import type { Page } from "../ui/layout.ts";
 
 /** Failed deliveries, parked messages and dead ones, grouped by error. */
 export async function failuresPage(context: PageContext): Promise<Page> {
-  const [deliveries, messages] = await Promise.all([deliveryErrors(context.core), messageErrors(context.core)]);
+  const [deliveries, messages] = await Promise.all([deliveryErrors(context.core), messageErrors(context.core.storage)]);
   return {
     title: "Failures",
     section: "failures",

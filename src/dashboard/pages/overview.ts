@@ -28,9 +28,9 @@ export async function overviewPage(context: PageContext): Promise<Page> {
   const { outbox, core, nowMs, fields } = context;
   const period = chartPeriodOf(context);
   const [activity, receivers, failedMessages, workers, gaps] = await Promise.all([
-    recentActivity(core, nowMs, period),
+    recentActivity(core.storage, nowMs, period),
     summarizeReceivers(core, nowMs),
-    countFailedMessages(core),
+    countFailedMessages(core.storage),
     listWorkers(outbox),
     currentGapReports(core),
   ]);

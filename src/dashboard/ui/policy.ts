@@ -8,7 +8,11 @@ import { formatDuration } from "./format.ts";
 type Facts = Readonly<Record<string, Content>>;
 
 /** A receiver's events and options, with the outbox's settings filled in. */
-export function policyFacts({ registry, settings }: Core, key: string, policy: ReceiverPolicy): Content {
+export function policyFacts(
+  { registry, settings }: Pick<Core, "registry" | "settings">,
+  key: string,
+  policy: ReceiverPolicy,
+): Content {
   const { due, giveUpAfterMs, timeoutMs = settings.timeoutMs } = policy;
   const { backoffBaseMs = settings.backoffBaseMs, backoffCapMs = settings.backoffCapMs } = policy;
   const events = [...registry.events.keys()].filter((name) =>

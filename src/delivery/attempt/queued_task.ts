@@ -9,9 +9,9 @@
  *
  * An extension keeps the claim, so `claimedAt` remains the time of the enqueue, and workers of 0.9.0 accept the message.
  */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
-import type { Renewal } from "../../storage/contract/backend.ts";
+import type { Backend, Renewal } from "../../storage/contract/backend.ts";
 import { type QueuedTask, taskQueries } from "./task_queries.ts";
 import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
@@ -58,12 +58,12 @@ export function queueLeaseMs(
 const createRecorded = (): Map<string, { readonly enqueuedAt: Instant; readonly at: number }> => new Map();
 
 /** Records that a worker is taking the receiver's message of this time. Never rejects. */
-export async function recordQueuePosition(core: Core, receiverKey: string, enqueuedAt: Instant): Promise<void> {
+export async function recordQueuePosition(core: OutboxSetup, receiverKey: string, enqueuedAt: Instant): Promise<void> {
   const { storage, clock, identity, registry } = core;
   const recorded = stateOf(core, createRecorded);
   const last = recorded.get(receiverKey);
   const at = clock.monotonic();
-  const intervalMs = leaseOf(core, registry.receivers.get(receiverKey)) / TURNS_PER_LEASE;
+  const intervalMs = leaseOf(core.settings, registry.receivers.get(receiverKey)) / TURNS_PER_LEASE;
   if (last && Math.max(at - last.at, msBetween(last.enqueuedAt, enqueuedAt)) < intervalMs) return;
   recorded.set(receiverKey, { enqueuedAt, at });
   const position = { kind: POSITION, name: receiverKey, definition: JSON.stringify({ enqueuedAt: `${enqueuedAt}` }) };
@@ -77,7 +77,7 @@ export async function recordQueuePosition(core: Core, receiverKey: string, enque
   );
 }
 
-async function readQueuePosition({ storage }: Core, receiverKey: string): Promise<QueuePosition | undefined> {
+async function readQueuePosition(storage: Backend, receiverKey: string): Promise<QueuePosition | undefined> {
   // Workers may differ in their `app`.
   const [latest] = (await storage.queries(applicationQueries).declarations("relay"))
     .filter(({ kind, name }) => kind === POSITION && name === receiverKey)
@@ -87,13 +87,13 @@ async function readQueuePosition({ storage }: Core, receiverKey: string): Promis
 
 /** Extends the leases of deliveries that still wait for their turn in a task queue, before a claim can take them. */
 export class QueuedTaskLeases {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #pauses: PauseCache;
   readonly #now: () => Instant | undefined;
   /** For each task receiver, the monotonic time of its next turn. */
   readonly #nextTurn: Map<string, number>;
 
-  constructor(core: Core, receivers: readonly string[], pauses: PauseCache, now: () => Instant | undefined) {
+  constructor(core: OutboxSetup, receivers: readonly string[], pauses: PauseCache, now: () => Instant | undefined) {
     this.#core = core;
     this.#pauses = pauses;
     this.#now = now;
@@ -112,7 +112,7 @@ export class QueuedTaskLeases {
   async #takeTurns(keys: readonly string[], at: number): Promise<void> {
     const now = this.#now() ?? await this.#core.storage.queries(taskQueries).clock();
     for (const key of keys) {
-      const leaseMs = leaseOf(this.#core, this.#core.registry.receivers.get(key));
+      const leaseMs = leaseOf(this.#core.settings, this.#core.registry.receivers.get(key));
       await this.#extend(key, leaseMs, now);
       this.#nextTurn.set(key, at + leaseMs / TURNS_PER_LEASE);
     }
@@ -124,7 +124,7 @@ export class QueuedTaskLeases {
     const endingBy = now + BigInt(Math.ceil(2 * leaseMs / TURNS_PER_LEASE)) * 1000n;
     let tasks = await storage.queries(taskQueries).queuedTasks(key, { endingBy, limit: PAGE_SIZE });
     if (tasks.length === 0) return;
-    const position = await readQueuePosition(this.#core, key);
+    const position = await readQueuePosition(storage, key);
     const probeId = await this.#probeId(key, now);
     const renewalOf = (task: QueuedTask): Renewal[] => {
       const forMs = extensionMs(task, task.fence.id === probeId, position, now, leaseMs);

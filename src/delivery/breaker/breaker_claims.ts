@@ -27,10 +27,10 @@ interface Options {
  * events. Exchanging a row that an ordinary claim has taken keeps the probe within every pause and limit.
  */
 export class BreakerClaims {
-  readonly #core: Core;
+  readonly #core: Pick<Core, "storage">;
   readonly #options: Options;
 
-  constructor(core: Core, options: Options) {
+  constructor(core: Pick<Core, "storage">, options: Options) {
     this.#core = core;
     this.#options = options;
   }

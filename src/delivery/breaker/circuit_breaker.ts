@@ -17,7 +17,7 @@
  * 4. It never uses the last attempt while at least five and over a third of the newest deliveries are failing, until
  *    20 succeed in a row (`RecentDeliveries`). A new process reads those deliveries from the database.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import {
   blameForHandlerError,
@@ -66,7 +66,7 @@ export const CIRCUIT_OPEN = "circuit breaker open";
  */
 export class CircuitBreaker {
   readonly deferrals: DeferralWatcher;
-  readonly #core: Core;
+  readonly #core: Pick<Core, "settings">;
   readonly #admission: Admission;
   readonly #suspensions: Suspensions | undefined;
   readonly #ambiguous: AmbiguousFailures;
@@ -80,7 +80,7 @@ export class CircuitBreaker {
 
   /** `onEndedEarly` is called when an operator's retry allows a probe. */
   constructor(
-    core: Core,
+    core: OutboxSetup & Pick<Core, "background">,
     admission: Admission,
     ambiguous: AmbiguousFailures,
     recent: RecentDeliveries,
@@ -102,7 +102,7 @@ export class CircuitBreaker {
       this.#admission.stateOf(delivery.receiverKey).onAccepted(delivery.target);
     }
     if (!this.#suspensions || outcome?.kind !== "failed") return;
-    const retry = retryContextOf(this.#core, attempt);
+    const retry = retryContextOf(this.#core.settings, attempt);
     const isUnavailable = attempt.isSpared
       ? this.#admission.outageDetector.isOpen(delivery)
       : isDestinationUnavailable(outcome, retry);
@@ -137,7 +137,7 @@ export class CircuitBreaker {
       if (hasBreaker) this.#recent.onExecuted(delivery, true);
     }
     if (outcome?.kind !== "failed") return;
-    const retry = retryContextOf(this.#core, attempt);
+    const retry = retryContextOf(this.#core.settings, attempt);
     if (hasBreaker && (isOrdinaryError(outcome.error) || isRequestedRetry(outcome.error))) {
       return this.#weighHandlerError(attempt, outcome.error, retry);
     }
@@ -214,7 +214,7 @@ export class CircuitBreaker {
     const { outcome, delivery } = attempt;
     const { receiverKey } = delivery;
     if (outcome?.kind !== "failed") return;
-    const retry = retryContextOf(this.#core, attempt);
+    const retry = retryContextOf(this.#core.settings, attempt);
     const requestedMs = suspensionMs(outcome, retry);
     if (requestedMs !== undefined) {
       let ms = requestedMs;

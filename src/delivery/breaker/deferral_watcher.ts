@@ -28,7 +28,7 @@ interface Deferral {
  * rows, and once one has stopped waiting, it allows a trial delivery (a probe). Without deferrals, it sends no query.
  */
 export class DeferralWatcher {
-  readonly #core: Core;
+  readonly #core: Pick<Core, "storage" | "clock" | "background">;
   readonly #onEnded: () => void;
   /** By delivery id, oldest first. */
   readonly #deferrals = new Map<string, Deferral>();
@@ -36,7 +36,7 @@ export class DeferralWatcher {
   readonly #cooldown: Cooldown;
 
   /** `onEnded` is called when a probe may start. */
-  constructor(core: Core, onEnded: () => void) {
+  constructor(core: Pick<Core, "storage" | "clock" | "background">, onEnded: () => void) {
     this.#core = core;
     this.#onEnded = onEnded;
     this.#cooldown = new Cooldown(core.clock, { ratio: 20, minMs: 100, maxMs: 3_000 });

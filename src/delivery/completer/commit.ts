@@ -3,7 +3,7 @@
  * to the delivery's row). If the handler used `ctx.transaction()`, the settlement is written in that transaction, which
  * is why such work commits exactly once. Otherwise `SettlementBatcher` writes it afterwards.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { DatabaseUnreachable, NoLongerNeeded, WorkFailed } from "../../errors.ts";
 import type { TxScope } from "../../firing/transaction.ts";
 import { isControlError, isThrown } from "../../retry/control_errors.ts";
@@ -22,6 +22,7 @@ import { excuseStaleStatement } from "../../retry/stale_statements.ts";
 import { confirmBlocked, isAcknowledgementBlocked } from "../attempt/blocked_acknowledgements.ts";
 import type { WriteProbe } from "../attempt/write_probe.ts";
 import { setAsideSharedError } from "../executor/shared_errors.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** Longer than any healthy commit. The server's own timeouts end a transaction that hangs beyond it. */
 const COMMIT_TIMEOUT_MS = 40_000;
@@ -31,7 +32,7 @@ const COMMIT_TIMEOUT_MS = 40_000;
  * recorded under the same lock after the work is rolled back. Sets `attempt.answer` if the settlement was written.
  * Returns a promise only if the receiver used the database through `ctx`.
  */
-export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Promise<void> | void {
+export function commit(core: OutboxSetup, attempt: Attempt, writeProbe: WriteProbe): Promise<void> | void {
   const { context, transaction, interruption } = attempt;
   if (interruption) {
     // The handler may be in the middle of a statement, so its connection is dropped and the batcher records the
@@ -56,7 +57,7 @@ export function commit(core: Core, attempt: Attempt, writeProbe: WriteProbe): Pr
 }
 
 /** Applies the retry policy to the attempt's outcome. */
-function decide(core: Core, attempt: Attempt): void {
+function decide(core: OutboxSetup, attempt: Attempt): void {
   // A success skips the retry policy, because collecting its inputs can cost more than a fast handler does.
   if (hasSucceeded(attempt)) {
     // A cancellation with an older snapshot learns of the routing from the router's success; see `isRoutedUnseen`.
@@ -65,16 +66,17 @@ function decide(core: Core, attempt: Attempt): void {
     return;
   }
   excuseFailure(core, attempt);
-  const context = retryContextOf(core, attempt);
+  const context = retryContextOf(core.settings, attempt);
   let settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, context);
   if (setAsideSharedError(core, attempt, settlement)) {
     settlement = decideWithReruns(core, attempt.fence.id, attempt.outcome!, context);
   }
-  attempt.settlement = settlement && withHistoryEntry(core, attempt, withDelayStart(settlement, core.clock.now()));
+  attempt.settlement = settlement &&
+    withHistoryEntry(core.registry, attempt, withDelayStart(settlement, core.clock.now()));
 }
 
 /** A handler's failure does not count if the database held up `ctx.acknowledge`, or a prepared statement was stale. */
-function excuseFailure(core: Core, attempt: Attempt): void {
+function excuseFailure(core: Pick<Core, "storage" | "clock">, attempt: Attempt): void {
   const { outcome, delivery, batch } = attempt;
   if (outcome?.kind !== "failed" || hasChosenSettlement(attempt)) return;
   const { error } = outcome;
@@ -84,7 +86,11 @@ function excuseFailure(core: Core, attempt: Attempt): void {
 }
 
 /** Keeps an unresponsive connection from holding a slot or delaying shutdown forever. */
-async function commitInTime(core: Core, attempts: readonly Attempt[], transaction?: AttemptTransaction): Promise<void> {
+async function commitInTime(
+  core: OutboxSetup,
+  attempts: readonly Attempt[],
+  transaction?: AttemptTransaction,
+): Promise<void> {
   if (await completesWithin(commitAll(core, attempts, transaction), COMMIT_TIMEOUT_MS)) return;
   transaction?.abandon().catch(() => {});
   const error = withFailureCause(new Error(`No answer to the commit within ${COMMIT_TIMEOUT_MS} ms`), "noReply");
@@ -96,14 +102,18 @@ async function commitInTime(core: Core, attempts: readonly Attempt[], transactio
  *
  * Deliveries that a batch receiver failed individually keep their own error and are recorded in the same commit.
  */
-async function commitAll(core: Core, attempts: readonly Attempt[], transaction?: AttemptTransaction): Promise<void> {
+async function commitAll(
+  core: OutboxSetup,
+  attempts: readonly Attempt[],
+  transaction?: AttemptTransaction,
+): Promise<void> {
   let openingError: unknown;
   // The other members of a batch reach `commit` during this wait, even if the transaction is open.
   await transaction?.opened.catch((error) => openingError = error);
   await finishWork(attempts, transaction?.scope);
   for (const attempt of attempts) {
     markOutageIfNotOpened(attempt, openingError);
-    if (attempt.context!.acknowledgedElsewhere) await confirmAcknowledgement(core, attempt);
+    if (attempt.context!.acknowledgedElsewhere) await confirmAcknowledgement(core.storage, attempt);
     decide(core, attempt);
   }
   if (!transaction?.scope) return;
@@ -130,11 +140,11 @@ async function finishWork(attempts: readonly Attempt[], scope: TxScope | undefin
 }
 
 /** Checks whether the transaction passed to `ctx.acknowledge` really committed. If so, it is too late to cancel. */
-async function confirmAcknowledgement(core: Core, attempt: Attempt): Promise<void> {
+async function confirmAcknowledgement(storage: Backend, attempt: Attempt): Promise<void> {
   const { outcome } = attempt;
   const isCancelling = outcome?.kind === "failed" && isThrown(outcome.error, NoLongerNeeded);
   if (!hasSucceeded(attempt) && !isCancelling) return;
-  const [row] = await core.storage.findDeliveries({ deliveryId: attempt.delivery.fence.id });
+  const [row] = await storage.findDeliveries({ deliveryId: attempt.delivery.fence.id });
   if (row === undefined || row.status === "succeeded") {
     attempt.outcome = { kind: "succeeded" };
     attempt.answer = "applied";
@@ -147,7 +157,7 @@ async function confirmAcknowledgement(core: Core, attempt: Attempt): Promise<voi
 }
 
 /** Writes the settlements and commits. If the receiver's work cannot be committed, writes failures instead. */
-async function writeSettlements(core: Core, transaction: AttemptTransaction): Promise<Answer[]> {
+async function writeSettlements(core: OutboxSetup, transaction: AttemptTransaction): Promise<Answer[]> {
   const { attempts } = transaction;
   try {
     return await transaction.finish(attempts.map(settlementOf));
@@ -170,7 +180,7 @@ function markOutageIfNotOpened(attempt: Attempt, error: unknown): void {
  * Applies the failure policy to a transaction that the database failed. The batcher then writes the new settlement,
  * which the fence rejects if the commit went through after all.
  */
-function onCommitFailed(core: Core, attempt: Attempt, thrown: unknown): void {
+function onCommitFailed(core: OutboxSetup, attempt: Attempt, thrown: unknown): void {
   const error = timeoutAsOutage(core.storage, "record an outcome", thrown);
   // Only the write timed out. That undoes a success, but changes nothing about a failure.
   if (error !== thrown && !hasSucceeded(attempt)) return;

@@ -19,7 +19,7 @@ import type { Outcome } from "../../retry/outcome.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import { isDestinationUnavailable, type RetryContext } from "../../retry/decide_settlement.ts";
 import { requireSuccess } from "../../retry/returned_value.ts";
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { owedCommand } from "../../util/command_line.ts";
 
 const log = logger(["delivery"]);
@@ -41,7 +41,7 @@ type Names = Readonly<Record<"receiver" | "delivery" | "eventId" | "eventName", 
  * Logs a recorded failure and calls `onFailure`, or logs why the outcome was not recorded. Warnings that an outage
  * causes for many attempts are throttled.
  */
-export async function reportFailure(core: Core, attempt: Attempt, logThrottle: LogThrottle): Promise<void> {
+export async function reportFailure(core: OutboxSetup, attempt: Attempt, logThrottle: LogThrottle): Promise<void> {
   const { answer, outcome, delivery } = attempt;
   const names: Names = {
     receiver: delivery.receiverKey,
@@ -80,7 +80,7 @@ export async function reportFailure(core: Core, attempt: Attempt, logThrottle: L
 }
 
 /** Logs what became of the delivery, and calls `onFailure` if it has failed or is dead. */
-async function reportRecorded(core: Core, attempt: Attempt, names: Names): Promise<void> {
+async function reportRecorded(core: OutboxSetup, attempt: Attempt, names: Names): Promise<void> {
   const settlement = attempt.settlement!;
   const { status, error: stored } = columnsOf(settlement);
   if (settlement.kind === "notYetUntil") {
@@ -97,14 +97,14 @@ async function reportRecorded(core: Core, attempt: Attempt, names: Names): Promi
   } else if (status === "cancelled") {
     log.debug("receiver {receiver} cancelled delivery {delivery}", names);
   } else if (status === "failed" || status === "dead") {
-    const retry = retryContextOf(core, attempt);
+    const retry = retryContextOf(core.settings, attempt);
     warnOfCappedWait(attempt, retry);
     logFailedAttempt(core, attempt, names, status, retry);
     await callOnFailure(attempt, status, settlement.unmaskedError ?? stored!);
   }
 }
 
-function warnOfOrphans(core: Core, attempt: Attempt, names: Names): void {
+function warnOfOrphans(core: OutboxSetup, attempt: Attempt, names: Names): void {
   // `drainOutbox` orphans at once, and a test often lists only some receivers.
   if (attempt.orphanAfterMs <= 0) return;
   warnOnce(core, "orphans", names.receiver, () => {
@@ -137,7 +137,7 @@ function logNotRun(attempt: Attempt, names: Names, status: string | null, why: s
 }
 
 function logFailedAttempt(
-  core: Core,
+  core: Pick<Core, "settings">,
   attempt: Attempt,
   names: Names,
   status: "failed" | "dead",

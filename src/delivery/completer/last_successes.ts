@@ -2,7 +2,7 @@
  * Stores the time of each receiver's last success, from which `quietReceivers` reports those that have gone quiet. The
  * delivery rows alone cannot show it: they are pruned, and without `keepSettled` a success deletes its row at once.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { stateOf } from "../../util/resettable_state.ts";
 import { deletesSuccessesOf } from "../../announcing/declarations.ts";
@@ -20,7 +20,10 @@ const createWriteTimes = (): Map<string, number> => new Map();
  * Records a success that leaves no row. It writes at most once a minute for each receiver, which is exact for quiet
  * receivers and cheap for busy ones. The write runs in the background.
  */
-export function recordSuccess(core: Core, receiverKey: string): void {
+export function recordSuccess(
+  core: OutboxSetup & Pick<Core, "background" | "housekeeping">,
+  receiverKey: string,
+): void {
   const { clock } = core;
   const notedAt = stateOf(core, createWriteTimes);
   const at = clock.monotonic();
@@ -34,7 +37,7 @@ export function recordSuccess(core: Core, receiverKey: string): void {
   trackWrite(core, writing);
 }
 
-async function writeSuccess({ storage, clock, registry, identity }: Core, receiverKey: string): Promise<void> {
+async function writeSuccess({ storage, clock, registry, identity }: OutboxSetup, receiverKey: string): Promise<void> {
   await storage.queries(successQueries).rememberSuccess(receiverKey, clock.now());
   if (registry.receivers.get(receiverKey)?.policy.site !== "task") return;
   // A task worker declares nothing else, and its successes must not be taken for missed events.
@@ -44,7 +47,7 @@ async function writeSuccess({ storage, clock, registry, identity }: Core, receiv
 }
 
 /** Saves the last successes that the delivery rows show. If that fails, the next query just reads more rows. */
-export async function checkpointSuccesses({ storage, clock }: Core): Promise<void> {
+export async function checkpointSuccesses({ storage, clock }: Pick<Core, "storage" | "clock">): Promise<void> {
   await storage.queries(successQueries).rememberSuccesses(clock.now()).catch(logFailure);
 }
 

@@ -204,7 +204,7 @@ export class DurableContext implements AttemptContext, FiringSource {
     if (outcome) throw this.#tooLate();
     if (transaction) return transaction;
     if (batch?.isForming) throw this.#tooEarly();
-    if (!this.#options.within) rejectSelfDeadlock(this.core, "open the receiver's transaction");
+    if (!this.#options.within) rejectSelfDeadlock(this.core.storage, "open the receiver's transaction");
     const opening = new ReceiverTransaction(this.core, batch?.running ?? [this.#attempt], this.#options);
     for (const attempt of opening.attempts) attempt.transaction = opening;
     return opening;
@@ -255,7 +255,7 @@ class ReceiverAmbient implements Ambient, AmbientTransaction {
   readonly #correlationId: string | null;
   readonly #receiverKey: string;
 
-  constructor(core: Core, { fence, event, receiverKey }: ClaimedDelivery, open: boolean) {
+  constructor(core: Pick<Core, "storage">, { fence, event, receiverKey }: ClaimedDelivery, open: boolean) {
     this.of = core.storage;
     this.open = open;
     this.deliveryIds = [fence.id];

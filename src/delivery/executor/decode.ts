@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { PayloadUndecodable } from "../../declaration/codec.ts";
 import { ordersByDeclaredKey } from "../../declaration/ordering_keys.ts";
 import { type ConvertPayload, decodePayload } from "../../declaration/stored_payload.ts";
@@ -17,6 +17,8 @@ import { logger } from "../../util/log.ts";
 import { isFirstTry } from "../breaker/destination.ts";
 import { decodeForIntake } from "./decode_intake.ts";
 import { attemptHistoryQueries } from "../../storage/sql/queries/attempt_history.ts";
+import type { Registry } from "../../declaration/registry.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 const log = logger(["delivery"]);
 
@@ -30,7 +32,7 @@ const log = logger(["delivery"]);
  * @param isInTransaction whether the row was claimed in the caller's transaction
  */
 export function decode(
-  core: Core,
+  core: OutboxSetup,
   attempt: Attempt,
   skew: VersionSkew,
   isInTransaction: boolean,
@@ -42,7 +44,7 @@ export function decode(
   const definition = core.registry.events.get(event.name);
   if (definition === undefined) {
     // The storage reports an event whose row is missing with an empty name.
-    if (event.name === "") return withinTimeout(attempt, markMissingEvent(core, attempt, skew));
+    if (event.name === "") return withinTimeout(attempt, markMissingEvent(core.storage, attempt, skew));
     if (isErased(event)) return attempt.end({ kind: "removedEvent", reason: ERASED_REASON });
   }
   const mismatch = releaseMismatchOf(core.registry, receiver, event);
@@ -63,24 +65,24 @@ export function decode(
   }
 }
 
-function payloadFor(core: Core, receiver: Receiver, event: EventRecord): unknown {
+function payloadFor(core: Pick<Core, "registry" | "settings">, receiver: Receiver, event: EventRecord): unknown {
   if (isIntake(receiver)) return decodeForIntake(core, event);
   const definition = core.registry.events.get(event.name)!;
   const { publishes } = receiver.policy;
   // Each delivery that the router adds decodes for itself.
-  if (receiver === core.registry.router && !isReadToRoute(core, event)) return;
+  if (receiver === core.registry.router && !isReadToRoute(core.registry, event)) return;
   // A publisher sends the stored text, so it decodes only to make other versions.
   if (publishes) return (publishes.convert as ConvertPayload | undefined)?.(event, definition, core.settings.payload);
   return decodePayload(definition, event.payload, event.version);
 }
 
-function isReadToRoute({ registry }: Core, { name, key }: EventRecord): boolean {
+function isReadToRoute(registry: Registry, { name, key }: EventRecord): boolean {
   return registry.receiversOf(name).some(readsWhenFired) || (key === null && ordersByDeclaredKey(registry, name));
 }
 
 /** A schema or an upgrade that throws has not judged the payload, so only a refusal waits for another release. */
 async function markUndecoded(
-  core: Core,
+  core: Pick<Core, "storage" | "settings">,
   attempt: Attempt,
   error: unknown,
   skew: VersionSkew,
@@ -113,8 +115,8 @@ async function withinTimeout(attempt: Attempt, decoding: Promise<void>): Promise
 }
 
 // An event that row-level security may be hiding is not known to be deleted, so its delivery waits.
-async function markMissingEvent(core: Core, attempt: Attempt, skew: VersionSkew): Promise<void> {
-  const mayExist = await core.storage.mayHideEvents().catch(() => true);
+async function markMissingEvent(storage: Backend, attempt: Attempt, skew: VersionSkew): Promise<void> {
+  const mayExist = await storage.mayHideEvents().catch(() => true);
   // The query may already have timed out.
   if (attempt.outcome) return;
   if (mayExist) attempt.end({ kind: "undeclaredEvent", firstSeenAgoMs: skew.observe(attempt.delivery) });

@@ -23,7 +23,10 @@ export interface IntakePayload {
  *
  * @throws {PayloadUndecodable} if they refuse it, or else whatever its upgrade or schema throws
  */
-export async function decodeForIntake({ registry, settings }: Core, event: EventRecord): Promise<IntakePayload> {
+export async function decodeForIntake(
+  { registry, settings }: Pick<Core, "registry" | "settings">,
+  event: EventRecord,
+): Promise<IntakePayload> {
   const { name, version } = event;
   const definition = registry.events.get(name);
   if (definition === undefined) {

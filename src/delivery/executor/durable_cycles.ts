@@ -1,7 +1,7 @@
 // Finds durable receivers that keep firing each other's events. A receiver that has fired often under one correlation id
 // may only be working through a large fan-out, so the stored causes of its next event decide.
 
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { DEEP_REPEATS, describeCycle, MAX_DEPTH, stepName } from "../../firing/chain.ts";
 import { type ChainCount, ChainCounts } from "../../firing/chain_counts.ts";
 import { PermanentFailure } from "../../retry/control_errors.ts";
@@ -11,6 +11,7 @@ import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { stateOf } from "../../util/resettable_state.ts";
 import type { Attempt } from "../attempt/attempt.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 const log = logger(["delivery"]);
 
@@ -25,13 +26,13 @@ const MAX_CAUSES = 200;
 export class CycleStopped extends PermanentFailure {}
 
 /** Counts for an outbox's relays, task workers and eager deliveries, from their first event that has a cause. */
-const createCounts = (core: Core): ChainCounts => new ChainCounts(core);
+const createCounts = (core: OutboxSetup): ChainCounts => new ChainCounts(core);
 
 /**
  * Fails an attempt permanently if it would continue a cycle that is over the limit. Returns a promise only if it has to
  * read the event's causes.
  */
-export function stopCycle(core: Core, attempt: Attempt): Promise<void> | undefined {
+export function stopCycle(core: OutboxSetup, attempt: Attempt): Promise<void> | undefined {
   const { event: { causationId, correlationId }, receiverKey, dueAt, fence } = attempt.delivery;
   if (causationId === null || correlationId === null || !core.settings.stopCycles) return;
   const counts = stateOf(core, createCounts);
@@ -58,7 +59,7 @@ export function stopCycle(core: Core, attempt: Attempt): Promise<void> | undefin
 
 /** Describes a cycle over the limit that one of a pass's claimed rows belongs to, if there is one. */
 export async function findCycle(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   counts: ChainCounts,
   rows: readonly ClaimedDelivery[],
   within: StorageTransaction | undefined,
@@ -75,7 +76,7 @@ export async function findCycle(
 
 /** Describes the delivery's cycle. If it has none, starts the count again, so that the causes are rarely read. */
 async function confirmCycle(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   { event, receiverKey }: ClaimedDelivery,
   count: ChainCount,
   within?: StorageTransaction,
@@ -83,7 +84,7 @@ async function confirmCycle(
   const { steps } = count;
   const names = [stepName(event.name, receiverKey)];
   let repeats = 0;
-  for await (const { name, payload } of causesOf(core, event, count.firstEventId, within)) {
+  for await (const { name, payload } of causesOf(core.storage, event, count.firstEventId, within)) {
     const isRepeat = name === event.name;
     names.push(isRepeat ? names[0]! : `event "${name}"`);
     // A cycle that branches widely takes too long to get deep, but usually comes back to a payload.
@@ -96,7 +97,7 @@ async function confirmCycle(
 
 /** Yields an event's causes, nearest first, back to the one with `firstId`. Ends early if one cannot be read. */
 async function* causesOf(
-  { storage }: Core,
+  storage: Backend,
   { causationId }: EventRecord,
   firstId: string,
   within: StorageTransaction | undefined,

@@ -2,7 +2,7 @@
  * For a receiver with `site: "task"`, a relay does not run the handler. It sends a message that names its claim to a
  * task queue, whose worker takes the row over in `deliverTask`.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import type { TaskMessage } from "../../declaration/task.ts";
 import type { Outcome } from "../../retry/outcome.ts";
 import { requireSuccess } from "../../retry/returned_value.ts";
@@ -18,7 +18,7 @@ const log = logger(["delivery"]);
 const createBackendErrors = (): Map<string, string> => new Map();
 
 /** The type of the task backend's error, for each receiver whose latest task it did not accept. */
-export function taskBackendErrorsOf(core: Core): Map<string, string> {
+export function taskBackendErrorsOf(core: OutboxSetup): Map<string, string> {
   return stateOf(core, createBackendErrors);
 }
 
@@ -32,7 +32,7 @@ export function taskBackendErrorsOf(core: Core): Map<string, string> {
  * back, so the row is left for a relay
  */
 export async function enqueueTask(
-  core: Core,
+  core: OutboxSetup & Pick<Core, "name" | "tasks">,
   attempt: Attempt,
   leases: LeaseRenewer,
   uncommitted: boolean,
@@ -63,7 +63,7 @@ export async function enqueueTask(
 
 // A backend may ignore the signal, or respond only when the task is done (HTTP). A lost claim therefore counts as
 // success: a worker has taken the row over.
-async function enqueue({ tasks, name }: Core, attempt: Attempt): Promise<void> {
+async function enqueue({ tasks, name }: Pick<Core, "name" | "tasks">, attempt: Attempt): Promise<void> {
   const { id, claimedBy, claimedAt } = attempt.fence;
   const message: TaskMessage = {
     v: 1,

@@ -2,7 +2,7 @@
  * An error that fails a whole batch does not say which delivery it is about. It may delay them all, but must decide the
  * fate of none. So where it would, the deliveries run again, each in a batch of its own.
  */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { isThrown, RetryAfter } from "../../retry/control_errors.ts";
 import type { Settlement } from "../../storage/contract/settlement.ts";
 import { setBounded } from "../../util/bounded_map.ts";
@@ -20,7 +20,7 @@ const MAX_ENTRIES = 10_000;
 const createIds = (): Map<string, true> => new Map();
 
 /** The ids of the deliveries whose next attempt in this process must run alone. */
-export function soloDeliveriesOf(core: Core): Map<string, true> {
+export function soloDeliveriesOf(core: OutboxSetup): Map<string, true> {
   return stateOf(core, createIds);
 }
 
@@ -31,7 +31,7 @@ export function soloDeliveriesOf(core: Core): Map<string, true> {
  * @param settlement what the retry policy makes of that failure
  * @returns whether it changed the attempt's outcome
  */
-export function setAsideSharedError(core: Core, attempt: Attempt, settlement: Settlement | null): boolean {
+export function setAsideSharedError(core: OutboxSetup, attempt: Attempt, settlement: Settlement | null): boolean {
   const { outcome, batch, delivery: { receiverKey, target, fence } } = attempt;
   if (outcome?.kind !== "failed" || !(batch instanceof Batch) || !batch.sharesOutcome(attempt)) return false;
   const { error } = outcome;

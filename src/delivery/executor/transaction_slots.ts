@@ -6,7 +6,7 @@
  * - Each outbox or consumer on that pool is a member of the budget, through its `TransactionSlots`.
  * - Each receiver or topic of a member is an owner. A freed slot goes to the waiting owner that holds the fewest.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { poolOf } from "../../storage/contract/pool.ts";
 import { defaultReservedSlots, Share, SlotPool } from "../admission/slot_pool.ts";
 import { TargetShares } from "../admission/target_shares.ts";
@@ -194,7 +194,7 @@ const budgets = new WeakMap<object, TransactionBudget>();
 const members = new WeakMap<Member, TransactionSlots>();
 
 /** The slots of an outbox's relays, eager deliveries and task workers. */
-export function transactionSlotsOf(core: Core): TransactionSlots {
+export function transactionSlotsOf(core: OutboxSetup): TransactionSlots {
   return memberSlotsOf(core, () => {
     const policies = [...core.registry.receivers.values()].map(({ policy }) => policy);
     return policies.filter(({ mode, publishes }) => mode === "durable" && publishes === undefined).length;

@@ -1,4 +1,4 @@
-import { type Core, DEFAULT_APP } from "../../core.ts";
+import { type Core, DEFAULT_APP, type OutboxSetup } from "../../core.ts";
 import {
   type DeclarationRecord,
   isProfile,
@@ -14,7 +14,7 @@ import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 const log = logger(["relay"]);
 
 /** Returns those of the unserved receivers that this process may orphan, and warns of the others. */
-export async function withoutForeignReceivers(core: Core, unserved: readonly string[]): Promise<string[]> {
+export async function withoutForeignReceivers(core: OutboxSetup, unserved: readonly string[]): Promise<string[]> {
   if (unserved.length === 0) return [];
   const owners = await readForeignReceivers(core, "relay");
   for (const receiver of unserved) {
@@ -38,7 +38,7 @@ export function describeOwner(app: string): string {
 
 /** Reads what `ownersOfForeignReceivers` needs, and calls it. */
 export async function readForeignReceivers(
-  core: Core,
+  core: OutboxSetup,
   route: "relay" | "background",
   within?: StorageTransaction,
 ): Promise<Map<string, string>> {

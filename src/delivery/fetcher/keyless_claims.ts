@@ -21,7 +21,7 @@ export interface KeylessClaimOptions extends Pick<UnroutedSearch, "now" | "withi
  * while another batch has the first. If it throws, it has released the claim.
  */
 export async function withKeylessInOrder(
-  { registry, storage }: Core,
+  { registry, storage }: Pick<Core, "storage" | "registry">,
   rows: ClaimedDelivery[],
   { now, within, claimByIds, release }: KeylessClaimOptions,
 ): Promise<IntakeDelivery[]> {

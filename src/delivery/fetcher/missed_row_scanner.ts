@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { ClaimCursors } from "./claim_cursors.ts";
 import { errorType, logger, LogThrottle } from "../../util/log.ts";
 
@@ -13,14 +13,14 @@ const log = logger(["relay"]);
  * delivery would start.
  */
 export class MissedRowScanner {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #cursors: ClaimCursors;
   readonly #signal: AbortSignal;
   readonly #onFound: () => void;
   readonly #logThrottle = new LogThrottle();
 
   /** `onFound` is called when a missed row is claimable. */
-  constructor(core: Core, cursors: ClaimCursors, signal: AbortSignal, onFound: () => void) {
+  constructor(core: OutboxSetup, cursors: ClaimCursors, signal: AbortSignal, onFound: () => void) {
     this.#core = core;
     this.#cursors = cursors;
     this.#signal = signal;

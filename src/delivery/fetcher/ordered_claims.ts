@@ -2,7 +2,7 @@
  * Claims for ordered receivers, whose deliveries with the same ordering key must run one at a time and in order. The
  * storage enforces that rule. This module walks through the keys, a window at a time, until some can be claimed.
  */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { Instant } from "../../util/instant.ts";
 import type { OrderedReceiver } from "../../storage/contract/ordered.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
@@ -12,6 +12,7 @@ import { leaseOf } from "../attempt/attempt.ts";
 import type { HeadLookup } from "./head_lookup.ts";
 import type { KeyCursor } from "./key_cursor.ts";
 import { assignSkippedOrderKeys } from "./missing_order_keys.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** The minimum number of keys that a claim scans per receiver. */
 const WINDOW = 128;
@@ -19,8 +20,8 @@ const WINDOW = 128;
 const SCAN_BUDGET_MS = 50;
 
 /** Describes the ordered receivers among `keys` for the storage. */
-export function orderedReceiversOf(core: Core, keys: readonly string[]): OrderedReceiver[] {
-  const { receivers } = core.registry;
+export function orderedReceiversOf(registry: Registry, keys: readonly string[]): OrderedReceiver[] {
+  const { receivers } = registry;
   return keys.flatMap((key) => {
     const policy = receivers.get(key)?.policy;
     return policy?.ordered ? [{ key, blocksOnDead: policy.onDead === "block" }] : [];
@@ -46,7 +47,7 @@ export interface HeadsClaim extends ClaimSize {
  * A storage may fill the claim in the order of `keys`.
  */
 export async function claimHeads(
-  core: Core,
+  core: OutboxSetup,
   keys: readonly string[],
   { worker, cursor, limit, maxBytes, ignoreBackoff, exhaustive, now, lookup, expectsRows }: HeadsClaim,
   within?: StorageTransaction,
@@ -63,9 +64,9 @@ export async function claimHeads(
       startedAt = performance.now();
     }
     if (!within) await assignSkippedOrderKeys(core);
-    const receivers = orderedReceiversOf(core, scans.map(({ key }) => key)).map((one) => ({
+    const receivers = orderedReceiversOf(core.registry, scans.map(({ key }) => key)).map((one) => ({
       ...one,
-      leaseMs: leaseOf(core, core.registry.receivers.get(one.key)),
+      leaseMs: leaseOf(core.settings, core.registry.receivers.get(one.key)),
       after: cursor.positions.get(one.key),
       keys: cursor.revisited(one.key),
       scanOnly: cursor.isScanOverdue(one.key),

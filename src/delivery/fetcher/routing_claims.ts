@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { listedEventNames } from "../../storage/contract/applications.ts";
 import type { IntakeDelivery } from "../../storage/contract/intake.ts";
 import { ROUTER, ROUTER_BATCH_SIZE, ROUTER_KEY } from "../../storage/contract/routing.ts";
@@ -42,13 +42,13 @@ interface Chosen extends UnroutedDelivery {
  * without a lock; see `routing_batch.ts`.
  */
 export class RoutingClaims {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #options: RoutingClaimsOptions;
   /** Spaces out a search that passes many waiting deliveries and finds none to claim. */
   readonly #cooldown: Cooldown;
   #listed = { eventNames: new Set<string>(), readAt: -Infinity };
 
-  constructor(core: Core, options: RoutingClaimsOptions) {
+  constructor(core: OutboxSetup, options: RoutingClaimsOptions) {
     this.#core = core;
     this.#options = options;
     this.#cooldown = new Cooldown(core.clock, { ratio: 10, slowMs: 30, maxMs: core.settings.pollMs });
@@ -64,7 +64,7 @@ export class RoutingClaims {
     this.#cooldown.end();
     const request = {
       worker,
-      receivers: [{ key: ROUTER_KEY, leaseMs: leaseOf(this.#core, registry.router) }],
+      receivers: [{ key: ROUTER_KEY, leaseMs: leaseOf(this.#core.settings, registry.router) }],
       only: { deliveryIds: chosen.map(({ id }) => id) },
       // A claim by id takes a failed delivery only after its backoff.
       now: ignoreBackoff ? timeWhenAllAreDue(chosen, now()) : now(),

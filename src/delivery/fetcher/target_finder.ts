@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import { byId } from "../../storage/sql/claimed.ts";
 import { UPCOMING_ROWS } from "../../storage/sql/targets.ts";
 import type { RecentDelivery, TargetedReceiver } from "../../storage/contract/targets.ts";
@@ -8,6 +8,8 @@ import type { Instant } from "../../util/instant.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { completesWithin } from "../../util/timeout.ts";
 import { TargetSet } from "./target_set.ts";
+import type { Registry } from "../../declaration/registry.ts";
+import type { ResolvedSettings } from "../../declaration/settings.ts";
 
 const log = logger(["delivery"]);
 
@@ -31,7 +33,7 @@ const UNTARGETED_WAIT_MS = 20;
 
 /** What the finders of one pipeline share. */
 export interface FinderContext {
-  readonly core: Core;
+  readonly core: OutboxSetup & Pick<Core, "background">;
   readonly within: StorageTransaction | undefined;
   /** Whether searches run to their end without cooldowns, as `deliverPending` needs. */
   readonly exhaustive: boolean;
@@ -39,13 +41,13 @@ export interface FinderContext {
 }
 
 /** Describes a listed receiver for the storage. */
-export function targetedOf({ registry }: Core, key: string): TargetedReceiver {
+export function targetedOf(registry: Registry, key: string): TargetedReceiver {
   const { ordered, onDead } = registry.receivers.get(key)!.policy;
   return { key, isOrdered: ordered, blocksOnDead: onDead === "block" };
 }
 
 /** How far ahead a relay reads scheduled rows. It reads again after a poll at the latest; the rest is a margin. */
-export function lookaheadMsOf({ settings }: Core): number {
+export function lookaheadMsOf(settings: ResolvedSettings): number {
   return 2 * settings.pollMs;
 }
 
@@ -89,7 +91,7 @@ export class TargetFinder {
 
   constructor(context: FinderContext, key: string) {
     this.#context = context;
-    this.receiver = targetedOf(context.core, key);
+    this.receiver = targetedOf(context.core.registry, key);
   }
 
   /** Reads the recent rows of several receivers in one query. */
@@ -103,7 +105,7 @@ export class TargetFinder {
     const receivers = finders.map((finder) => ({
       ...finder.receiver,
       lookbackMs: began < finder.#nextFullReadAt ? Math.ceil(began - finder.readAt) + LOOKBACK_MS : undefined,
-      lookaheadMs: exhaustive ? undefined : lookaheadMsOf(core),
+      lookaheadMs: exhaustive ? undefined : lookaheadMsOf(core.settings),
     }));
     const rows = await core.storage.targets.recent(receivers, RECENT_ROWS, now(), within);
     const byReceiver = Map.groupBy(rows, ({ receiverKey }) => receiverKey);

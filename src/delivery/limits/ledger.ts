@@ -45,7 +45,7 @@ export interface Charged {
 export class Ledger {
   /** Resolves when the corrections so far are written. Never rejects. */
   flushed: Promise<void> = Promise.resolve();
-  readonly #core: Core;
+  readonly #core: Pick<Core, "storage" | "clock">;
   readonly #scope: "receiver" | "target";
   readonly #now: () => Instant | undefined;
   readonly #within: StorageTransaction | undefined;
@@ -53,7 +53,12 @@ export class Ledger {
   /** Corrections that are not written yet. True moves the charge to the present, and false refunds it. */
   readonly #corrections = new Map<Charge, boolean>();
 
-  constructor(core: Core, scope: "receiver" | "target", now: () => Instant | undefined, within?: StorageTransaction) {
+  constructor(
+    core: Pick<Core, "storage" | "clock">,
+    scope: "receiver" | "target",
+    now: () => Instant | undefined,
+    within?: StorageTransaction,
+  ) {
     this.#core = core;
     this.#scope = scope;
     this.#now = now;

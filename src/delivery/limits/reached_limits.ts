@@ -12,7 +12,7 @@ import { localSlotsOf } from "./local_slots.ts";
 
 /** Reads the usage of those receivers that have a global limit. Sends no query if none has. */
 export async function readUsage(
-  { registry, storage }: Core,
+  { registry, storage }: Pick<Core, "storage" | "registry">,
   keys: readonly string[],
   now: Instant | undefined,
   within?: StorageTransaction,

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { pauseQueries, type PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import type { ClaimedDelivery } from "../../storage/contract/records.ts";
 import { waitingSince } from "../../storage/sql/claimed.ts";
@@ -15,7 +15,7 @@ const MAX_AGE_MS = 1_000;
  * a check rereads the pauses if the copy is too old.
  */
 export class PauseCache {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #within: StorageTransaction | undefined;
   readonly #maxAgeMs: number;
   #snapshot: PauseSnapshot = { records: [], nowMs: 0 };
@@ -32,7 +32,7 @@ export class PauseCache {
   #readsSent = 0;
   #latestRead = 0;
 
-  constructor(core: Core, within?: StorageTransaction) {
+  constructor(core: OutboxSetup, within?: StorageTransaction) {
     this.#core = core;
     this.#within = within;
     this.#maxAgeMs = Math.min(core.settings.pollMs, MAX_AGE_MS);

@@ -24,12 +24,12 @@ export interface Selection {
  * held here lapses with it. So the scheduler keeps only as many rows as can run at once, or a crash suspect by itself.
  */
 export class CrashSuspects {
-  readonly #core: Core;
+  readonly #core: Pick<Core, "registry" | "settings">;
   readonly #admission: Admission;
   /** The lapses of each row that `onSurvived` has cleared, by id. A further lapse makes it a suspect again. */
   readonly #cleared = new Map<string, number>();
 
-  constructor(core: Core, admission: Admission) {
+  constructor(core: Pick<Core, "registry" | "settings">, admission: Admission) {
     this.#core = core;
     this.#admission = admission;
   }

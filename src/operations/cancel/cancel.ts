@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import type { FireInto } from "../../firing/fire.ts";
 import { type AnyEventDefinition, isEvent } from "../../declaration/event.ts";
 import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
@@ -29,6 +29,7 @@ import { receiversToSpare } from "../shared/own_deliveries.ts";
 import { unmask } from "../shared/references.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
 import { cancellationQueries } from "../../storage/sql/queries/cancellation.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** Options of {@linkcode cancelDeliveries}. At least one filter is required, and all given filters must match. */
 export interface CancelDeliveriesOptions {
@@ -130,12 +131,12 @@ export function cancelDeliveries(into: FireInto, options: CancelDeliveriesOption
     const source = sourceOf(into, OPERATION);
     const { core } = source;
     const filter = filterOf(options);
-    rejectImpossibleMatch(core, options);
-    const { deliveryIds: ownIds = [], routingId } = runningReceiver(core) ?? {};
+    rejectImpossibleMatch(core.registry, options);
+    const { deliveryIds: ownIds = [], routingId } = runningReceiver(core.storage) ?? {};
     const caller: Caller = { ownIds, routingId };
     options.signal?.throwIfAborted();
     if (!source.outside) return source.fireIn((scope) => cancel(core, filter, caller, options, scope.storageTx));
-    rejectSelfDeadlock(core, OPERATION);
+    rejectSelfDeadlock(core.storage, OPERATION);
     return cancel(core, filter, caller, options, undefined);
   } catch (error) {
     return Promise.reject(error);
@@ -213,12 +214,12 @@ async function cancel(
   const { receiverKeys = [] } = filter;
   const found = done > 0 && !hasUnrouted && receiverKeys.length === 1 ? [{ receiverKey: receiverKeys[0]! }] : [];
   await warnOfUnknownReceivers(core, OPERATION, receiverKeys, found, within);
-  return { cancelled: await confirmedCount(core, OPERATION, done, options, within) };
+  return { cancelled: await confirmedCount(core.storage, OPERATION, done, options, within) };
 }
 
 /** Cancels the matching deliveries that exist, other than `ownIds`, and returns `done` plus their number. */
 async function cancelExisting(
-  core: Core,
+  core: OutboxSetup,
   filter: Filter,
   ownIds: readonly string[],
   options: CancelDeliveriesOptions,
@@ -259,7 +260,7 @@ async function cancelExisting(
 }
 
 /** Such a cancellation would find nothing, and the work that it is meant to stop would run. */
-function rejectImpossibleMatch({ registry }: Core, options: CancelDeliveriesOptions): void {
+function rejectImpossibleMatch(registry: Registry, options: CancelDeliveriesOptions): void {
   const { receivers = [], event, key, target } = options;
   const named = receivers.flatMap((receiverKey) => registry.receivers.get(receiverKey) ?? []);
   const untargeted = named.find(({ policy }) => policy.targets === undefined);

@@ -1,5 +1,5 @@
 /** Refuses a cancellation that names a receiver or event which does not exist, since the work would run. */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { isProfile, type Profile } from "../../storage/contract/applications.ts";
 import { type CancelFilter, cancelQueries } from "./queries.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
@@ -14,7 +14,7 @@ type Names = Pick<CancelFilter, "receiverKeys" | "eventName">;
  * @throws {TypeError} for a name that does not exist
  */
 export async function requireKnownNames(
-  { registry, storage, clock }: Core,
+  { registry, storage, clock }: OutboxSetup,
   { receiverKeys = [], eventName }: Names,
   within: StorageTransaction | undefined,
 ): Promise<void> {

@@ -30,7 +30,7 @@ export interface PlannedRequest {
 
 /** Lists the requests that a cancellation needs, oldest event first. Usually there are none. */
 export async function requestsFor(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   selection: Selection,
   within: StorageTransaction | undefined,
 ): Promise<PlannedRequest[]> {
@@ -52,7 +52,7 @@ export async function requestsFor(
  * But a cancellation that names no events would then reach all that wait, so it goes by what relays have listed.
  */
 async function listenerTest(
-  { registry, storage }: Core,
+  { registry, storage }: Pick<Core, "storage" | "registry">,
   { key, eventIds, eventName }: Selection,
   within: StorageTransaction | undefined,
 ): Promise<(receiverKey: string, eventName: string) => boolean> {
@@ -91,7 +91,7 @@ export async function storeRequests(
 }
 
 async function storeIn(
-  { storage, clock }: Core,
+  { storage, clock }: Pick<Core, "storage" | "clock">,
   planned: readonly PlannedRequest[],
   reason: string,
   tx: StorageTransaction,

@@ -81,13 +81,13 @@ async function findingsAndNotes(outbox: Outbox, options: CheckOutboxOptions): Pr
   const now = options.now === undefined ? core.clock.now() : instantOf(options.now, "the option now");
   signal?.throwIfAborted();
   return await withOutboxName(core.name, async () => {
-    const locks = await lastingLocks(core, signal);
+    const locks = await lastingLocks(core.storage, signal);
     signal?.throwIfAborted();
-    const standby = await standbyFindings(core, signal);
+    const standby = await standbyFindings(core.storage, signal);
     // Waiting commits keep their locks. The other checks could wait for those, and would advise ending the sessions.
     if (standby.some(({ level }) => level === "error")) return standby;
     const wasLocked = locks.length > 0;
-    const findings = await namingLocks(core, locks, () => allFindings(core, { now, signal, wasLocked }));
+    const findings = await namingLocks(core.storage, locks, () => allFindings(core, { now, signal, wasLocked }));
     const remaining = wasLocked ? await core.storage.queries(checkQueries).tableLocks() : [];
     return sorted([...await withLockFinding(core, remaining, findings, now), ...standby]);
   });
@@ -140,11 +140,11 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
     ...faultFindings("S004", await storage.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { receivesNotifications, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, declarations, core),
-    ...await unroutedFindings(core, inspection, declarations),
+    ...await unroutedFindings(storage, inspection, declarations),
     ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),
     // These are only `info`, so the verdict need not wait for them.
-    ...wasLocked && await isInboxLocked(core) ? [] : await messageFindings(core, inspection.now),
+    ...wasLocked && await isInboxLocked(storage) ? [] : await messageFindings(core, inspection.now),
     ...wasLocked ? [] : await keptEventFindings(declarations, core, inspection),
     ...wasLocked ? [] : await missedEventFindings(core, declarations, inspection.now, signal),
     // Read after the queries, because some drivers are checked on their first connection.

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { isCrashSuspect, SUSPECT_HINT } from "../../retry/crash_suspect.ts";
 import type { PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import type { HealthRecord } from "../monitor/queries.ts";
@@ -12,7 +12,7 @@ import { type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
  * because each suspect that starts counts as progress.
  */
 export async function suspectFindings(
-  core: Core,
+  core: OutboxSetup,
   health: HealthRecord,
   relays: readonly LiveRelay[],
   now: Instant | undefined,
@@ -28,7 +28,7 @@ export async function suspectFindings(
     if (dueMs < OVERDUE_MS) continue;
     const [row] = await storage.findDeliveries({ deliveryId: id }, now);
     if (!row || !isCrashSuspect(row.lapses, settings.maxLapses)) continue;
-    if (pausedUntilMs(core, pauses, key, row.target) > pauses.nowMs) continue;
+    if (pausedUntilMs(registry, pauses, key, row.target) > pauses.nowMs) continue;
     const what = `receiver "${key}" has deliveries that take turns to run alone, in case they crash the process; ` +
       `the next has been due for ${formatDuration(dueMs)} (lapsed leases: ${row.lapses})`;
     findings.set(key, suspectFinding(what));

@@ -11,7 +11,7 @@ import { deliveriesAre, type Finding, formatDuration, OVERDUE_MS } from "./findi
 
 /** Finds deliveries that relays keep claiming, but that never run: they wait for another release or a task worker. */
 export async function hiddenWaitFindings(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   { receivers }: HealthRecord,
   relays: readonly LiveRelay[],
   now: Instant | undefined,
@@ -31,7 +31,7 @@ export async function hiddenWaitFindings(
 }
 
 async function releaseFindings(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   { receiverKey, owed, scheduled }: ReceiverHealthRecord,
   relays: readonly LiveRelay[],
   now: Instant | undefined,
@@ -40,7 +40,8 @@ async function releaseFindings(
   const versions = await core.storage.queries(waitingQueries).owedVersions(receiverKey, now);
   return versions.flatMap(({ eventName: name, version, deliveries }): Finding[] => {
     // W002 reports the events that are not declared here at all.
-    const why = core.registry.events.has(name) && otherReleaseNeeded(core, relays, receiverKey, { name, version });
+    const why = core.registry.events.has(name) &&
+      otherReleaseNeeded(core.registry, relays, receiverKey, { name, version });
     if (!why) return [];
     const what = `${atLeast}${
       deliveriesAre(deliveries)

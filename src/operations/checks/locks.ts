@@ -12,6 +12,7 @@ import { rejectionScope } from "../../storage/connection/errors.ts";
 import { logger } from "../../util/log.ts";
 import { checkQueries } from "./queries.ts";
 import { monitorQueries } from "../monitor/queries.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 const log = logger(["storage"]);
 
@@ -23,7 +24,7 @@ const POLL_MS = 250;
 const SYMPTOMS: readonly string[] = ["W003", "W006"];
 
 /** Waits briefly for locks on the outbox's tables to end, and returns those that remain. */
-export async function lastingLocks({ storage }: Core, signal: AbortSignal | undefined): Promise<TableLock[]> {
+export async function lastingLocks(storage: Backend, signal: AbortSignal | undefined): Promise<TableLock[]> {
   const until = performance.now() + BRIEF_LOCK_MS;
   while (true) {
     const locks = await storage.queries(checkQueries).tableLocks().catch((error) => {
@@ -42,7 +43,7 @@ export async function lastingLocks({ storage }: Core, signal: AbortSignal | unde
  * and names the locks in the error if they time out.
  */
 export async function namingLocks(
-  { storage }: Core,
+  storage: Backend,
   locks: readonly TableLock[],
   check: () => Promise<Finding[]>,
 ): Promise<Finding[]> {
@@ -60,7 +61,7 @@ export async function namingLocks(
 }
 
 /** Whether reading the consumers' tables could wait for a lock. */
-export async function isInboxLocked({ storage }: Core): Promise<boolean> {
+export async function isInboxLocked(storage: Backend): Promise<boolean> {
   return (await storage.queries(checkQueries).tableLocks()).some(blocksMessages);
 }
 
@@ -70,7 +71,7 @@ function blocksMessages({ table, blocksCheck }: TableLock): boolean {
 
 /** Reports the locks in place of their symptoms. The finding is a warning only if one of those was. */
 export async function withLockFinding(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   locks: readonly TableLock[],
   findings: Finding[],
   now: Instant | undefined,
@@ -91,11 +92,13 @@ export async function withLockFinding(
 }
 
 /** A single-writer database has one lock, which shows only to a transaction that asks for it. Asks if work is late. */
-async function isWriteLocked(core: Core, now: Instant | undefined): Promise<boolean> {
+async function isWriteLocked(core: Pick<Core, "storage" | "clock">, now: Instant | undefined): Promise<boolean> {
   const { storage } = core;
   if (!storage.capabilities.singleWriter) return false;
   const { oldestOwedSince } = await storage.queries(monitorQueries).health(now);
-  if (oldestOwedSince === null || ((now ?? currentTime(core)) - oldestOwedSince) / 1000n < OVERDUE_MS) return false;
+  if (oldestOwedSince === null || ((now ?? currentTime(core.clock)) - oldestOwedSince) / 1000n < OVERDUE_MS) {
+    return false;
+  }
   // A prompt refusal, as from a read-only file, is not a lock.
   return !await completesWithin(storage.transaction(() => Promise.resolve()).catch(() => {}), BRIEF_LOCK_MS);
 }

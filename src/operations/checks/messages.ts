@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
 import type { ConsumerHealthRecord } from "../monitor/queries.ts";
 import { MAX_LISTED_KEYS } from "../monitor/health.ts";
@@ -9,7 +9,7 @@ import type { Instant } from "../../util/instant.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
 
 /** Finds consumed messages that are dead, have no outcome, block a key, need another release, or are not retried. */
-export async function messageFindings(core: Core, now: Instant): Promise<Finding[]> {
+export async function messageFindings(core: OutboxSetup, now: Instant): Promise<Finding[]> {
   const inboxes = await inboxStatuses(core, now) ?? [];
   const parked = inboxes.some((inbox) => inbox.parked > 0)
     ? await core.storage.queries(messageQueries).parked(now)

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { AppSetup, Core } from "../../core.ts";
 import { ownersOfForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import type { AnnouncedReceiver, DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_ADVICE, INTAKE_KEY } from "../../storage/contract/intake.ts";
@@ -11,7 +11,7 @@ import { isRoutingKey, ROUTER_KEY } from "../../storage/contract/routing.ts";
 export function receiverFindings(
   inspection: Inspection,
   declarations: readonly DeclarationRecord[],
-  core: Core,
+  core: AppSetup,
 ): Finding[] {
   const { registry, settings, identity: { app } } = core;
   const listed = new Set(registry.durableKeys);

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import { type HealthRecord, monitorQueries } from "../monitor/queries.ts";
 import { owedCommand } from "../../util/command_line.ts";
@@ -8,6 +8,7 @@ import { pausedUntilMs } from "../pause.ts";
 import { type DeferredBacklog, deferredBacklogs, type OldestOwed, reportsOutage } from "../summaries/deferrals.ts";
 import { countOf, deliveriesAre, type Finding, formatDuration } from "./finding.ts";
 import { maskTargets } from "../inspect/masks.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 const MAX_NAMED_TARGETS = 5;
 /** Shorter backlogs are common after a passing error, and clear by themselves. */
@@ -15,7 +16,7 @@ const FAILING_AFTER_MS = 5 * 60_000;
 
 /** Finds the receivers that are behind because their deliveries are deferred or keep failing. */
 export async function retryFindings(
-  core: Core,
+  core: OutboxSetup,
   { receivers }: HealthRecord,
   relays: readonly LiveRelay[],
   pauses: PauseSnapshot,
@@ -28,16 +29,16 @@ export async function retryFindings(
     pauses.nowMs - sinceMs >= FAILING_AFTER_MS &&
     !deferred.some((backlog) => backlog.receiverKey === receiverKey) &&
     !relays.some((relay) => reportsOutage(relay, receiverKey)) &&
-    pausedUntilMs(core, pauses, receiverKey) <= pauses.nowMs
+    pausedUntilMs(core.registry, pauses, receiverKey) <= pauses.nowMs
   );
   return [
     ...await Array.fromAsync(deferred, (backlog) => deferralFinding(core, backlog)),
-    ...await failureFindings(core, unexplained, pauses.nowMs),
+    ...await failureFindings(core.storage, unexplained, pauses.nowMs),
   ];
 }
 
 /** A failing delivery is retried for hours before it is dead, and no other finding shows it until then. */
-async function failureFindings({ storage }: Core, backlogs: readonly OldestOwed[], nowMs: number): Promise<Finding[]> {
+async function failureFindings(storage: Backend, backlogs: readonly OldestOwed[], nowMs: number): Promise<Finding[]> {
   if (backlogs.length === 0) return [];
   const failing = await storage.queries(monitorQueries).failing();
   return backlogs.filter(({ receiverKey }) => failing.has(receiverKey)).map(({ receiverKey, sinceMs }) => {
@@ -54,7 +55,7 @@ async function failureFindings({ storage }: Core, backlogs: readonly OldestOwed[
 }
 
 async function deferralFinding(
-  core: Core,
+  core: OutboxSetup,
   { receiverKey, targets, waitedMs, cause }: DeferredBacklog,
 ): Promise<Finding> {
   const shown = await maskTargets(core, targets.slice(0, MAX_NAMED_TARGETS).map((target) => ({ receiverKey, target })));

@@ -1,14 +1,8 @@
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import type { Inspection } from "./queries.ts";
-import {
-  arePartsOfOne,
-  type Declarant,
-  isRecent,
-  overlaps,
-  profileOf,
-  profilesIn,
-} from "../../announcing/declarations.ts";
+import { arePartsOfOne, isRecent, overlaps, profileOf, profilesIn } from "../../announcing/declarations.ts";
+import type { AppSetup } from "../../core.ts";
 import type { Finding } from "./finding.ts";
 
 /**
@@ -17,7 +11,7 @@ import type { Finding } from "./finding.ts";
  */
 export function sharedReceiverFindings(
   declarations: readonly DeclarationRecord[],
-  declarant: Declarant,
+  declarant: AppSetup,
   { announced, now }: Inspection,
 ): Finding[] {
   const own = { ...profileOf(declarant), app: declarant.identity.app };

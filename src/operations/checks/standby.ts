@@ -1,4 +1,3 @@
-import type { Core } from "../../core.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
 import {
   describeStandbyWait,
@@ -10,6 +9,7 @@ import {
 } from "../../storage/contract/standby.ts";
 import { realSleep } from "../../util/clock.ts";
 import type { Finding } from "./finding.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** A standby may be reconnecting, or a long statement may have only just begun to commit. */
 const CONFIRM_AFTER_MS = 1_000;
@@ -46,12 +46,12 @@ const CANCELLED_COMMITS: Finding = {
 };
 
 /** Returns one error if commits wait for a synchronous standby or a group, and otherwise notes. */
-export async function standbyFindings(core: Core, signal: AbortSignal | undefined): Promise<Finding[]> {
-  let state = await inspect(core);
+export async function standbyFindings(storage: Backend, signal: AbortSignal | undefined): Promise<Finding[]> {
+  let state = await inspect(storage);
   if (state.wait !== null) {
     await realSleep(CONFIRM_AFTER_MS, signal);
     signal?.throwIfAborted();
-    state = await inspect(core);
+    state = await inspect(storage);
   }
   const { wait, hidesOtherRoles, cancelsCommits, group } = state;
   if (group === "lacksMajority") return [GROUP_WITHOUT_MAJORITY];
@@ -67,7 +67,7 @@ export async function standbyFindings(core: Core, signal: AbortSignal | undefine
   return [...hidesOtherRoles ? [HIDDEN_COMMITS_NOTE] : [], ...cancelsCommits ? [CANCELLED_COMMITS] : []];
 }
 
-async function inspect({ storage }: Core): Promise<StandbyState> {
+async function inspect(storage: Backend): Promise<StandbyState> {
   try {
     return await storage.standby.inspect();
   } catch (error) {

@@ -6,7 +6,10 @@ import { blockedKeys } from "../monitor/health.ts";
 import { countOf, deliveriesAre, type Finding } from "./finding.ts";
 
 /** Finds the deliveries that need an operator: dead ones, those behind them, and orphaned ones. */
-export async function undeliveredFindings(core: Core, health: HealthRecord): Promise<Finding[]> {
+export async function undeliveredFindings(
+  core: Pick<Core, "storage" | "registry">,
+  health: HealthRecord,
+): Promise<Finding[]> {
   const findings = health.orphaned > 0 ? [orphanedFinding(health)] : [];
   if (health.dead === 0) return findings;
   const blocked = [...(await blockedKeys(core)).values()].filter(({ keys }) => keys > 0);

@@ -1,15 +1,15 @@
-import type { Core } from "../../core.ts";
 import type { DeclarationRecord, Profile } from "../../storage/contract/applications.ts";
 import type { Inspection } from "./queries.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** How many event names are looked at. */
 const MAX_NAMES = 1000;
 
 /** Finds the events of plain producers that no relay has routed in time. */
 export async function unroutedFindings(
-  { storage }: Core,
+  storage: Backend,
   { owed, now }: Inspection,
   declarations: readonly DeclarationRecord[],
 ): Promise<Finding[]> {

@@ -83,7 +83,7 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
   options = await unmask(core, options, OPERATION);
   validate(options);
   const { eventIds, key, actor, includeCaused = false } = options;
-  requireCanChange(core, options, OPERATION);
+  requireCanChange(core.storage, options, OPERATION);
   // Pauses are only reported. A target may serve other people too, and ending its pause would start their deliveries.
   const hasPauses = (await pausedTargets(core)).length > 0;
   const run = new ErasureRun(core, { ...options, scope: scopeOf(options) });

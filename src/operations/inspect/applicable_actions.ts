@@ -1,7 +1,7 @@
 // Decides which recovery actions to offer for a delivery. Each action's own preview still has the last word.
-import type { Core } from "../../core.ts";
 import type { ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** A change that an operator can make to a single delivery. */
 export type DeliveryAction = "retry" | "requeue" | "restore" | "replayDeliveries" | "cancel" | "dismiss";
@@ -12,7 +12,7 @@ export type DeliveryAction = "retry" | "requeue" | "restore" | "replayDeliveries
  * @param hasPayload false if its event was deleted or erased, so that it cannot run again
  */
 export function applicableActions(
-  { registry }: Core,
+  registry: Registry,
   { receiverKey, status, availableAt }: Pick<ListedDelivery, "receiverKey" | "status" | "availableAt">,
   hasPayload: boolean,
   nowMs: number,
@@ -32,6 +32,6 @@ export function applicableActions(
 }
 
 /** Whether a listed delivery's event is neither deleted nor erased. A list has only the event's name to go by. */
-export function hasStoredPayload({ registry }: Core, { eventName }: ListedDelivery): boolean {
+export function hasStoredPayload(registry: Registry, { eventName }: ListedDelivery): boolean {
   return eventName !== null && (!eventName.endsWith(ERASED_SUFFIX) || registry.events.has(eventName));
 }

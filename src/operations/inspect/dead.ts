@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { requireCallable } from "../../util/validation.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -117,7 +117,7 @@ export function groupKeyOf({ receiverKey, lastError }: Pick<EndedRecord, "receiv
 
 /** Converts rows to the examples of their groups. */
 export async function examplesOf(
-  core: Core,
+  core: OutboxSetup,
   rows: readonly Omit<EndedRecord, "completedAt">[],
 ): Promise<DeliveryExample[]> {
   return (await maskDeliveries(core, rows)).map((

@@ -9,12 +9,17 @@ import type { Instant } from "../../util/instant.ts";
 
 /** Yields the targets that have a due, unclaimed delivery. Costs one index probe per target. Requires the indexes. */
 export async function* dueTargets(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   key: string,
   now: Instant | undefined,
 ): AsyncIterable<DueTarget & { readonly isLimited: boolean }> {
   for (let after: string | null = ""; after !== null;) {
-    const { targets, next } = await core.storage.targets.sweep(targetedOf(core, key), after, SWEEP_WINDOW, now);
+    const { targets, next } = await core.storage.targets.sweep(
+      targetedOf(core.registry, key),
+      after,
+      SWEEP_WINDOW,
+      now,
+    );
     const limited = await limitedTargets(core, key, targets.map(({ target }) => target), now);
     for (const due of targets) yield { ...due, isLimited: limited.has(due.target) };
     after = next;
@@ -23,7 +28,7 @@ export async function* dueTargets(
 
 /** Returns the targets that have reached a `perTarget` limit that holds across processes. */
 export async function limitedTargets(
-  { registry, storage }: Core,
+  { registry, storage }: Pick<Core, "storage" | "registry">,
   key: string,
   targets: readonly string[],
   now: Instant | undefined,

@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { Progress } from "../../util/progress.ts";
 import { requireCallable } from "../../util/validation.ts";
@@ -9,6 +9,7 @@ import { fingerprintOf } from "../shared/fingerprint.ts";
 import { Groups } from "../shared/groups.ts";
 import { unmask } from "../shared/references.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** Options of {@linkcode failedDeliveries}. */
 export interface FailedDeliveriesOptions {
@@ -68,7 +69,7 @@ export async function failedDeliveries(outbox: Outbox, options: FailedDeliveries
   const groups = new Groups<FailedRecord>(groupKeyOf, ({ availableAt }) => availableAt);
   const seen = new Set<string>();
   let done = 0;
-  for await (const page of failedPages(core, receivers, signal)) {
+  for await (const page of failedPages(core.storage, receivers, signal)) {
     for (const row of page) {
       if (target !== undefined && row.target !== target) continue;
       // A row that fails again moves later in the scan order and may reappear.
@@ -90,13 +91,13 @@ export async function failedDeliveries(outbox: Outbox, options: FailedDeliveries
 }
 
 async function* failedPages(
-  core: Core,
+  storage: Backend,
   receivers: readonly string[] | undefined,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly FailedRecord[]> {
   for (const receiverKey of receivers === undefined ? [undefined] : new Set(receivers)) {
     const read = (after?: FailedRecord) =>
-      core.storage.queries(deliveryPageQueries).failed({ receiverKey, after, limit: BATCH_ROWS });
+      storage.queries(deliveryPageQueries).failed({ receiverKey, after, limit: BATCH_ROWS });
     yield* pagesOf(read, signal);
   }
 }

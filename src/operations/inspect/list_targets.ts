@@ -145,8 +145,8 @@ export async function listTargets(outbox: Outbox, options: ListTargetsOptions = 
     .filter((record) => record.target !== ERASED_TEXT);
   await warnOfUnknownReceivers(core, OPERATION, receivers, records);
   const snapshot = await core.storage.queries(pauseQueries).read(now);
-  const pauses = activeIn(core, snapshot);
-  const relays = await liveRelays(core, now);
+  const pauses = activeIn(core.registry, snapshot);
+  const relays = await liveRelays(core.storage, now);
 
   const pauseOfReceiver = new Map(pauses.flatMap((pause) => pause.receivers.map((key) => [key, pause] as const)));
   const suspendedReceivers = new Set(relays.flatMap(({ suspended }) => suspended));

@@ -2,7 +2,7 @@
  * Masks keys, targets, actors and correlation ids for display: whatever `shown_payload.ts` hides of a payload is hidden
  * in them too. Only the payloads of events with private fields are read. See `shared/references.ts` for the way back.
  */
-import type { Core } from "../../core.ts";
+import type { AppSetup, OutboxSetup } from "../../core.ts";
 import { REDACTED } from "../../declaration/redact.ts";
 import { markForeignNumbers, parsePayload } from "../../declaration/stored_payload.ts";
 import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
@@ -25,6 +25,7 @@ import { ALL_ROWS } from "../summaries/samples.ts";
 import { PrivateEvents } from "./private_events.ts";
 import { messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** Few, because a payload may take a megabyte. */
 const EVENTS_PER_QUERY = 50;
@@ -48,14 +49,14 @@ export function maskTarget(mask: Mask, delivery: Pick<ListedDelivery, "id" | "ev
 }
 
 /** The mask for the fields of an event and its deliveries. `event` is undefined if it was deleted. */
-export async function maskOfEvent(core: Core, event: EventRecord | undefined): Promise<Mask> {
+export async function maskOfEvent(core: OutboxSetup, event: EventRecord | undefined): Promise<Mask> {
   if (!await new PrivateEvents(core).includes(event?.name ?? null)) return SHOW_ALL;
-  return event ? maskOfPrivateEvent(core, event) : HIDE_ALL;
+  return event ? maskOfPrivateEvent(core.registry, event) : HIDE_ALL;
 }
 
 /** Masks the keys of listed events. */
 export async function maskEvents<Event extends Pick<EventRecord, "id" | "name" | "key">>(
-  core: Core,
+  core: OutboxSetup,
   events: readonly Event[],
 ): Promise<Event[]> {
   const masks = await loadMasks(core, events.flatMap(({ id, name, key }) => key === null ? [] : [[id, name]]));
@@ -65,7 +66,7 @@ export async function maskEvents<Event extends Pick<EventRecord, "id" | "name" |
 type Delivery = Pick<ListedDelivery, "id" | "eventId" | "eventName" | "target"> & { readonly key?: string | null };
 
 /** Masks the targets of listed deliveries, and their keys if they have that field. */
-export async function maskDeliveries<Row extends Delivery>(core: Core, rows: readonly Row[]): Promise<Row[]> {
+export async function maskDeliveries<Row extends Delivery>(core: OutboxSetup, rows: readonly Row[]): Promise<Row[]> {
   const masks = await loadMasks(
     core,
     rows.flatMap((row) => row.key || row.target ? [[row.eventId, row.eventName]] : []),
@@ -89,7 +90,7 @@ export interface NamedTarget {
  * delivery, or else in its newest one. Without any delivery, nothing says which part of a target is private, so it is
  * hidden whole if its receiver may get private events, and refers to its pause if it has one.
  */
-export async function maskTargets(core: Core, targets: readonly NamedTarget[]): Promise<string[]> {
+export async function maskTargets(core: OutboxSetup, targets: readonly NamedTarget[]): Promise<string[]> {
   const privateEvents = new PrivateEvents(core);
   // By index, for the targets that may be private.
   const ids = new Map<number, string | undefined>();
@@ -120,7 +121,7 @@ export async function maskTargets(core: Core, targets: readonly NamedTarget[]): 
 
 /** Masks the targets of pauses. */
 export async function maskPauses<Pause extends { readonly name: string; readonly target?: string }>(
-  core: Core,
+  core: OutboxSetup,
   pauses: readonly Pause[],
 ): Promise<Pause[]> {
   const shown = await maskTargets(core, pauses.map(({ name, target = "" }) => ({ receiverKey: name, target })));
@@ -128,7 +129,11 @@ export async function maskPauses<Pause extends { readonly name: string; readonly
 }
 
 /** Masks a receiver's blocked keys, each as in a dead delivery that blocks it. */
-export async function maskBlockedKeys(core: Core, receiverKey: string, keys: readonly string[]): Promise<string[]> {
+export async function maskBlockedKeys(
+  core: OutboxSetup,
+  receiverKey: string,
+  keys: readonly string[],
+): Promise<string[]> {
   if (keys.length === 0 || !await new PrivateEvents(core).needsLookup(receiverKey)) return [...keys];
   const { storage } = core;
   const read = async (size: number): Promise<Map<string, string>> =>
@@ -153,7 +158,7 @@ export async function maskBlockedKeys(core: Core, receiverKey: string, keys: rea
  * @param readContent loads the body and headers, and is called only if the topic has private fields
  */
 export async function maskMessageKey(
-  core: Core,
+  core: OutboxSetup,
   message: InboxMessage,
   readContent?: () => Promise<Pick<KeptMessage, "body" | "headers"> | null | undefined>,
 ): Promise<string | null> {
@@ -165,7 +170,7 @@ export async function maskMessageKey(
 
 /** Returns a function that gives an event's mask by its id. */
 async function loadMasks(
-  core: Core,
+  core: OutboxSetup,
   events: readonly (readonly [id: string, name: string | null])[],
 ): Promise<(eventId: string) => Mask> {
   const privateEvents = new PrivateEvents(core);
@@ -174,21 +179,21 @@ async function loadMasks(
   for (const [id, name] of events) if (await privateEvents.includes(name)) masks.set(id, HIDE_ALL);
   for (const ids = [...masks.keys()]; ids.length > 0;) {
     for (const event of await core.storage.findEvents({ ids: ids.splice(0, EVENTS_PER_QUERY) })) {
-      masks.set(event.id, maskOfPrivateEvent(core, event));
+      masks.set(event.id, maskOfPrivateEvent(core.registry, event));
     }
   }
   return (eventId) => masks.get(eventId) ?? SHOW_ALL;
 }
 
-function maskOfPrivateEvent(core: Core, event: EventRecord): Mask {
+function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
   try {
-    return maskOfPayload(parsePayload(event.name, markForeignNumbers(event.payload)), payloadOf(core, event));
+    return maskOfPayload(parsePayload(event.name, markForeignNumbers(event.payload)), payloadOf(registry, event));
   } catch {
     return HIDE_ALL;
   }
 }
 
-function maskOfMessage(core: Core, message: KeptMessage): Mask {
+function maskOfMessage(core: AppSetup, message: KeptMessage): Mask {
   const { topic, messageId: id, key, headers, body } = message;
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   return isUnreadable(envelope) ? HIDE_ALL : maskOfPayload(envelope.payload, messagePayload(core, message));

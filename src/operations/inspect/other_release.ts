@@ -1,15 +1,15 @@
-import type { Core } from "../../core.ts";
 import { releaseMismatchOf } from "../../declaration/release_mismatch.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import type { LiveRelay } from "../monitor/workers.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /**
  * Says why a delivery needs another release; undefined if it does not. The relays' reports come first, because an
  * operator's checkout may still be the release that was rolled back.
  */
 export function otherReleaseNeeded(
-  { registry }: Core,
+  registry: Registry,
   relays: readonly LiveRelay[],
   receiverKey: string,
   { name, version }: { readonly name: string; readonly version: number },

@@ -1,5 +1,5 @@
 // Tells which events have private fields. For an event that is not declared here, other processes have recorded that.
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
@@ -9,10 +9,10 @@ import { applicationQueries } from "../../storage/sql/queries/applications.ts";
 
 /** Answers for one operation, and reads the stored declarations at most once. */
 export class PrivateEvents {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   #stored: Promise<readonly DeclarationRecord[]> | undefined;
 
-  constructor(core: Core) {
+  constructor(core: OutboxSetup) {
     this.#core = core;
   }
 

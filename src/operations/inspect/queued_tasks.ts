@@ -13,7 +13,7 @@ export const TASK_WORKER_HINT =
 
 /** The receiver's oldest delivery that waits in a task queue. Sends no query for a receiver that runs in relays. */
 export async function oldestQueuedTask(
-  { storage, registry }: Core,
+  { storage, registry }: Pick<Core, "storage" | "registry">,
   receiverKey: string,
   now: Instant | undefined,
 ): Promise<DeliveryRecord | undefined> {

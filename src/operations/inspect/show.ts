@@ -163,7 +163,7 @@ export async function showEvent(
     deliveries: deliveries.map((row) =>
       shownDelivery(row, mask, histories.get(row.id)?.map(failedAttemptOf), waiting.get(row.id))
     ),
-    ...payload ? { payload: payloadOf(core, event) } : {},
+    ...payload ? { payload: payloadOf(core.registry, event) } : {},
     ...erasedFields(event),
   };
 }

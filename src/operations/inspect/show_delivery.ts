@@ -34,7 +34,7 @@ export async function showDelivery(core: Core, deliveryId: string): Promise<Deli
     ...shownDelivery(row, mask, failures, waiting),
     eventId,
     event: event ? { name: event.name, key, ...erasedFields(event) } : null,
-    payload: event ? payloadOf(core, event) : { withheld: "the event was deleted" },
+    payload: event ? payloadOf(core.registry, event) : { withheld: "the event was deleted" },
     keyHold: keyHold && { ...keyHold, key: keyHold.key && key },
   };
 }

@@ -1,5 +1,5 @@
 // What operators may see of payloads and message bodies: nothing, unless a declaration says which fields are private.
-import type { Core } from "../../core.ts";
+import type { AppSetup, Core } from "../../core.ts";
 import { applyUpgrade } from "../../declaration/codec.ts";
 import { type AnyEventDefinition, publishedTopic } from "../../declaration/event.ts";
 import type { Json } from "../../declaration/json.ts";
@@ -10,12 +10,13 @@ import { isErased } from "../../storage/contract/erased.ts";
 import type { KeptMessage } from "../../storage/contract/inbox.ts";
 import type { EventRecord } from "../../storage/contract/records.ts";
 import { isError, isInstance } from "../../util/realm.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** A payload with `[private]` at its event's private paths, or the reason it is withheld. */
 export type ShownPayload = { readonly value: unknown } | { readonly withheld: string };
 
 /** Withholds the payload unless a declaration says which fields are private. */
-export function payloadOf({ registry }: Core, event: EventRecord): ShownPayload {
+export function payloadOf(registry: Registry, event: EventRecord): ShownPayload {
   if (isErased(event)) return { withheld: "the event was erased" };
   const definition = registry.events.get(event.name);
   if (definition === undefined) {
@@ -44,7 +45,7 @@ function redactedPayload(definition: AnyEventDefinition, version: number, read: 
 }
 
 /** Redacts a stored message's payload. If it has no envelope, returns its text, unless its event has private fields. */
-export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
+export function messagePayload(core: AppSetup, message: KeptMessage): ShownPayload {
   const { topic, messageId: id, key, headers, body } = message;
   const events = eventsOfTopic(core, topic);
   if (!events[0]) {
@@ -72,7 +73,10 @@ export function messagePayload(core: Core, message: KeptMessage): ShownPayload {
 }
 
 /** The events that the outbox's consumers read from a topic, and its own with that name or published topic. */
-export function eventsOfTopic({ registry, consumers }: Core, topic: string): AnyEventDefinition[] {
+export function eventsOfTopic(
+  { registry, consumers }: Pick<Core, "registry" | "consumers">,
+  topic: string,
+): AnyEventDefinition[] {
   const own = [...registry.events.values()].filter((event) =>
     event.name === topic || publishedTopic(event) === topic ||
     registry.receiversOf(event.name).some(({ policy }) => policy.publishes?.topic === topic)

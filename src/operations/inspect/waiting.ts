@@ -16,6 +16,7 @@ import { ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { waitingQueries } from "./waiting_queries.ts";
 import { monitorQueries } from "../monitor/queries.ts";
 import { successQueries } from "../../storage/sql/queries/successes.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** A lane counts as unserved after this long without activity, or three polls if that is longer. */
 const UNSERVED_AFTER_MS = 5_000;
@@ -66,16 +67,17 @@ export async function explainWaiting(
   if (waiting.length === 0) return explained;
   const { records, nowMs } = await core.storage.queries(pauseQueries).read(now);
   const recordsOf = indexByTarget(records);
-  const relays = await liveRelays(core, now);
+  const relays = await liveRelays(core.storage, now);
   const mask = await maskOfEvent(core, event);
   for (const [key, own] of Map.groupBy(waiting, ({ receiverKey }) => receiverKey)) {
     let activity: ReceiverActivity | undefined;
     const limited = await limitedTargets(core, key, own.map(({ target }) => target), now);
-    const mismatch = event && otherReleaseNeeded(core, relays, key, event);
+    const mismatch = event && otherReleaseNeeded(core.registry, relays, key, event);
     for (const row of own) {
       const pauses = { records: recordsOf(row.target), nowMs };
-      let reason = paused(core, row, pauses, mask) ?? forOtherRelease(row, mismatch, nowMs) ?? notDue(row, nowMs) ??
-        await behindKey(core, row) ?? undeclared(core, key);
+      let reason = paused(core.registry, row, pauses, mask) ?? forOtherRelease(row, mismatch, nowMs) ??
+        notDue(row, nowMs) ??
+        await behindKey(core, row) ?? undeclared(core.registry, key);
       if (reason === undefined) {
         activity ??= await readActivity(core, key, now, nowMs);
         if (limited.has(row.target)) reason = { reason: "limited", message: "limited by perTarget" };
@@ -89,13 +91,13 @@ export async function explainWaiting(
 }
 
 function paused(
-  core: Core,
+  registry: Registry,
   { id, eventId, receiverKey, target, availableAt }: DeliveryRecord,
   snapshot: PauseSnapshot,
   mask: Mask,
 ): Waiting | undefined {
-  const pauses = activeIn(core, snapshot).filter((pause) => affects(pause, receiverKey, target));
-  const untilMs = pausedUntilMs(core, snapshot, receiverKey, target);
+  const pauses = activeIn(registry, snapshot).filter((pause) => affects(pause, receiverKey, target));
+  const untilMs = pausedUntilMs(registry, snapshot, receiverKey, target);
   if (pauses.length === 0 || untilMs <= dateOf(availableAt).getTime()) return undefined;
   const shown = maskTarget(mask, { id, eventId, target });
   const message = pauses.map((pause) => describePause(pause.target ? { ...pause, target: shown } : pause)).join("; ");
@@ -118,7 +120,10 @@ function notDue({ status, availableAt, dueAt, claimedAt }: DeliveryRecord, nowMs
   return { reason: "scheduled", message, until };
 }
 
-async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Promise<Waiting | undefined> {
+async function behindKey(
+  { registry, storage }: Pick<Core, "storage" | "registry">,
+  row: DeliveryRecord,
+): Promise<Waiting | undefined> {
   const policy = registry.receivers.get(row.receiverKey)?.policy;
   // Which earlier events the router waits for depends on the relay.
   if ((policy && !policy.ordered) || row.receiverKey === ROUTER_KEY) return undefined;
@@ -130,7 +135,7 @@ async function behindKey({ registry, storage }: Core, row: DeliveryRecord): Prom
   return { reason: "behindKey", message, behind: ahead.id };
 }
 
-function undeclared({ registry }: Core, key: string): Waiting | undefined {
+function undeclared(registry: Registry, key: string): Waiting | undefined {
   if (registry.durableKeys.includes(key)) return undefined;
   if (key === ROUTER_KEY) return { reason: "queued", message: "to be routed by a relay that declares its event" };
   const message = "due, but its receiver is not listed here; use the application that lists it to see more";
@@ -144,7 +149,7 @@ async function readActivity(
   nowMs: number,
 ): Promise<ReceiverActivity> {
   const { registry, storage } = core;
-  const lane = receiversOf(core, registry.receivers.get(key)!.policy.lane);
+  const lane = receiversOf(registry, registry.receivers.get(key)!.policy.lane);
   const claimed = await storage.queries(monitorQueries).claimed(lane, now);
   const limited = await reachedLimit(core, key, claimed.get(key) ?? 0, now, nowMs);
   if (limited || claimed.values().some((count) => count > 0)) return { limited, laneActiveAtMs: nowMs };
@@ -197,11 +202,16 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
 
 // Explains a due delivery that no relay's heartbeat covers. Recent claims and successes decide whether its lane is
 // served, because scheduled `deliverPending` calls write no heartbeat.
-function unclaimed(core: Core, row: DeliveryRecord, pauses: PauseSnapshot, laneActiveAtMs: number): Waiting {
+function unclaimed(
+  core: Pick<Core, "registry" | "settings">,
+  row: DeliveryRecord,
+  pauses: PauseSnapshot,
+  laneActiveAtMs: number,
+): Waiting {
   const { lane } = core.registry.receivers.get(row.receiverKey)!.policy;
   const claimableAtMs = Math.max(
     dateOf(row.leasedUntil ?? row.availableAt).getTime(),
-    pausedUntilMs(core, pauses, row.receiverKey, row.target),
+    pausedUntilMs(core.registry, pauses, row.receiverKey, row.target),
   );
   const idleMs = pauses.nowMs - Math.max(claimableAtMs, laneActiveAtMs);
   if (idleMs < Math.max(UNSERVED_AFTER_MS, 3 * core.settings.pollMs)) {

@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { DeadReason } from "../../storage/contract/inbox.ts";
 import { type DeadMessageRecord, messageQueries } from "./queries.ts";
@@ -165,7 +165,10 @@ export async function changeDeadMessages(
   return count;
 }
 
-async function groupOf(core: Core, { count, first, last }: RowGroup<DeadMessageRecord>): Promise<DeadMessageGroup> {
+async function groupOf(
+  core: OutboxSetup,
+  { count, first, last }: RowGroup<DeadMessageRecord>,
+): Promise<DeadMessageGroup> {
   const { consumer, topic, reason, messageId, version, attempts, error } = last;
   const key = await maskMessageKey(core, last, () => core.storage.queries(messageQueries).deadContent(last.id));
   return {

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
@@ -65,7 +65,7 @@ interface MessageChange<Row> {
  * row id.
  */
 export async function changeAll<Row extends MessageRow>(
-  core: Core,
+  core: OutboxSetup,
   filter: Selection,
   options: ChangeOptions,
   { fetchPage, matches = () => true, onSelected, change }: MessageChange<Row>,
@@ -75,7 +75,7 @@ export async function changeAll<Row extends MessageRow>(
   const { limit = Infinity, dryRun = false, onProgress } = options;
   requireLimit(options.limit);
   requireFlag(options.dryRun, what, "dryRun");
-  rejectSelfDeadlock(core, what);
+  rejectSelfDeadlock(core.storage, what);
   await warnOfUnknownConsumers(core, what, filter.consumers);
   let done = 0;
   if (limit === 0) return done;
@@ -93,7 +93,7 @@ export async function changeAll<Row extends MessageRow>(
     onProgress?.({ done });
     if (seen.size >= limit) break;
   }
-  return await confirmedCount(core, what, done, options);
+  return await confirmedCount(core.storage, what, done, options);
 }
 
 /** Pages of rows, in the order of their ids. */

@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { type BlockingMessageRecord, messageQueries } from "./queries.ts";
 import { storedName } from "../../messaging/names.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
@@ -97,7 +97,7 @@ export async function unblockMessages(
 
 /** Lists a consumer's oldest messages that block a key. */
 export async function blockingMessages(
-  core: Core,
+  core: OutboxSetup,
   consumer: string,
   limit: number,
   now: Instant | undefined,
@@ -106,7 +106,7 @@ export async function blockingMessages(
   return await shown(core, rows);
 }
 
-function shown(core: Core, rows: readonly BlockingMessageRecord[]): Promise<BlockingMessage[]> {
+function shown(core: OutboxSetup, rows: readonly BlockingMessageRecord[]): Promise<BlockingMessage[]> {
   return Array.fromAsync(rows, async (row) => {
     const { consumer, messageId, topic, waiting, error, receivedAt } = row;
     const key = (await maskMessageKey(core, row))!;

@@ -2,7 +2,7 @@
  * Works out from the stored declarations which events each receiver should have. A listing is a receiver and one of its
  * events, with the time at which a relay or pass began to list that pair.
  */
-import type { Core } from "../../core.ts";
+import type { AppSetup, OutboxSetup } from "../../core.ts";
 import {
   type Declaration,
   type DeclarationRecord,
@@ -23,6 +23,7 @@ import {
   type StoredRoute,
 } from "../../announcing/declarations.ts";
 import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 const DAY_MS = 86_400_000;
 /**
@@ -63,7 +64,7 @@ interface DatedRoute extends StoredRoute {
 }
 
 /** This application's listings, including those of its other workers. */
-export function listingsIn(records: readonly DeclarationRecord[], core: Core, nowMs: number): Listing[] {
+export function listingsIn(records: readonly DeclarationRecord[], core: AppSetup, nowMs: number): Listing[] {
   const { app } = core.identity;
   const ownProfile = profileOf(core);
   const recent = records.filter((record) => seenAtMs(record) + DECLARE_EVERY_MS > nowMs - REPORTED_FOR_MS);
@@ -144,7 +145,7 @@ function replacedUntilMs(listing: StoredListing, listedAtMs: number, doubt: Doub
  */
 export async function listingChanges(
   records: readonly DeclarationRecord[],
-  core: Core,
+  core: OutboxSetup,
   nowMs: number,
 ): Promise<Declaration[]> {
   const { registry, settings, storage, identity: { app } } = core;
@@ -189,7 +190,7 @@ function profilesOfKind(records: readonly DeclarationRecord[], kind: "fires" | "
  * Whether this process lists the receiver as the listing describes it. One that differs in `targets` is another release,
  * such as one that has retired the key, and cannot judge a backfill.
  */
-export function isListedHere({ receiverKey, eventName, hasTargets }: Listing, { registry }: Core): boolean {
+export function isListedHere({ receiverKey, eventName, hasTargets }: Listing, registry: Registry): boolean {
   const policy = registry.receiversOf(eventName).find(({ key }) => key === receiverKey)?.policy;
   return policy?.mode === "durable" && (policy.targets !== undefined) === hasTargets;
 }

@@ -7,7 +7,7 @@
  *
  * Ids do not commit in order. So each search steps back a little, and every event is read again after an hour.
  */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { Declaration, DeclarationRecord } from "../../storage/contract/applications.ts";
 import type { EventRange } from "../../storage/sql/dialect.ts";
 import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
@@ -55,7 +55,7 @@ const NO_PROGRESS: Progress = { searchedTo: ALL_EVENTS.above, rereadTo: ALL_EVEN
 /** One search, which starts from what is stored. */
 export class MissedEventSearch {
   readonly listings: readonly Listing[];
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #records: readonly DeclarationRecord[];
   readonly #nowMs: number;
   readonly #gaps = new Map<Listing, Extent>();
@@ -64,7 +64,7 @@ export class MissedEventSearch {
   #hasTime = (): boolean => false;
   #isComplete = true;
 
-  constructor(core: Core, records: readonly DeclarationRecord[], now: Instant | undefined = core.clock.now()) {
+  constructor(core: OutboxSetup, records: readonly DeclarationRecord[], now: Instant | undefined = core.clock.now()) {
     this.#core = core;
     this.#records = records;
     this.#nowMs = now === undefined ? Date.now() : Number(now / 1000n);
@@ -83,13 +83,13 @@ export class MissedEventSearch {
     }
   }
 
-  static async load(core: Core): Promise<MissedEventSearch> {
+  static async load(core: OutboxSetup): Promise<MissedEventSearch> {
     return new MissedEventSearch(core, await core.storage.queries(applicationQueries).declarations());
   }
 
   /** The gaps of the receivers that this process lists. Before `run`, they are as the last saved search left them. */
   get gaps(): Gap[] {
-    return [...this.#gaps].filter(([listing, { count }]) => count > 0 && isListedHere(listing, this.#core))
+    return [...this.#gaps].filter(([listing, { count }]) => count > 0 && isListedHere(listing, this.#core.registry))
       .map(([listing, gap]) => ({ ...gap, listing, isPartial: gap.isPartial || !this.#isComplete }))
       .sort(({ listing: a }, { listing: b }) =>
         a.receiverKey.localeCompare(b.receiverKey) || a.eventName.localeCompare(b.eventName)

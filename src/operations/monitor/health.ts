@@ -90,7 +90,7 @@ export const MAX_LISTED_KEYS = 10;
  * Returns each receiver's keys that are blocked by a dead delivery. The database does not store `onDead`, so the
  * registry selects the receivers.
  */
-export async function blockedKeys(core: Core): Promise<ReadonlyMap<string, BlockedKeys>> {
+export async function blockedKeys(core: Pick<Core, "storage" | "registry">): Promise<ReadonlyMap<string, BlockedKeys>> {
   const { orderedKeys, receivers } = core.registry;
   const blocking = orderedKeys.filter((key) => receivers.get(key)!.policy.onDead === "block");
   if (blocking.length === 0) return new Map();

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
 import { type ConsumerHealthRecord, monitorQueries } from "./queries.ts";
 import type { Instant } from "../../util/instant.ts";
@@ -12,7 +12,7 @@ export interface InboxStatus extends ConsumerHealthRecord {
 }
 
 /** Reads the consumers that have unprocessed messages. Null if the role may not, which that of a relay need not. */
-export async function inboxStatuses(core: Core, now: Instant | undefined): Promise<InboxStatus[] | null> {
+export async function inboxStatuses(core: OutboxSetup, now: Instant | undefined): Promise<InboxStatus[] | null> {
   try {
     const statuses: InboxStatus[] = [];
     for (const inbox of await core.storage.queries(monitorQueries).inboxHealth(now)) {

@@ -1,5 +1,5 @@
 // Read-only queries behind the readiness probe and the metrics endpoint.
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { type ConsumerHealthRecord, type HealthRecord, monitorQueries, type SeenConsumer } from "./queries.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import type { Migration } from "../../storage/contract/storage.ts";
@@ -8,6 +8,8 @@ import { blockedKeys } from "./health.ts";
 import { activePauses, type Pause } from "../pause.ts";
 import { liveRelays } from "./workers.ts";
 import { type Gap, MissedEventSearch } from "../missed/search.ts";
+import type { Clock } from "../../util/clock.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** How many relays serve one receiver. */
 interface ServingRelays {
@@ -31,10 +33,10 @@ export interface GaugeSnapshot {
 }
 
 /** Reads the values of the gauges, one query at a time. */
-export async function gaugeSnapshot(core: Core): Promise<GaugeSnapshot> {
+export async function gaugeSnapshot(core: OutboxSetup): Promise<GaugeSnapshot> {
   const { storage, clock } = core;
   return {
-    takenAt: currentTime(core),
+    takenAt: currentTime(clock),
     backlog: await storage.queries(monitorQueries).health(clock.now()),
     blockedKeys: await blockedKeys(core),
     pauses: await activePauses(core),
@@ -49,9 +51,9 @@ export async function gaugeSnapshot(core: Core): Promise<GaugeSnapshot> {
  * Counts each receiver's relays by their heartbeats, so that any process can tell when there is none. A relay that is
  * stopping, or that a database error keeps from working, does not count.
  */
-async function servingRelays(core: Core): Promise<ServingRelays[]> {
+async function servingRelays(core: OutboxSetup): Promise<ServingRelays[]> {
   const { registry, clock, identity } = core;
-  const working = (await liveRelays(core, clock.now()))
+  const working = (await liveRelays(core.storage, clock.now()))
     .filter(({ isMonitoring, databaseError }) => isMonitoring && databaseError === undefined);
   return registry.durableKeys.map((receiverKey) => {
     const { lane } = registry.receivers.get(receiverKey)!.policy;
@@ -64,7 +66,7 @@ async function servingRelays(core: Core): Promise<ServingRelays[]> {
 }
 
 /** The outbox's manual clock if it has one, and otherwise this process's time. */
-export function currentTime({ clock }: Core): Instant {
+export function currentTime(clock: Clock): Instant {
   return clock.now() ?? BigInt(Date.now()) * 1000n;
 }
 
@@ -73,11 +75,11 @@ export function currentTime({ clock }: Core): Instant {
  *
  * @throws {MigrationsDiffer} if the applied migrations were edited or belong to a newer release
  */
-export function pendingMigrations({ storage }: Core): Promise<Migration[]> {
+export function pendingMigrations(storage: Backend): Promise<Migration[]> {
   return storage.pendingMigrations();
 }
 
 /** Whether the storage's connections are on a read-only server. */
-export async function isReadOnly({ storage }: Core): Promise<boolean> {
+export async function isReadOnly(storage: Backend): Promise<boolean> {
   return await storage.failover.isReadOnly();
 }

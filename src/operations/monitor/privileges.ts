@@ -1,4 +1,4 @@
-import { type Core, needsOf } from "../../core.ts";
+import { needsOf, type OutboxSetup } from "../../core.ts";
 import { logger } from "../../util/log.ts";
 import type { MissingPrivilege } from "../../storage/contract/access.ts";
 import { stateOf } from "../../util/resettable_state.ts";
@@ -8,7 +8,7 @@ const log = logger(["relay"]);
 const createLogged = (): { missing: string } => ({ missing: "" });
 
 /** Returns the privileges that the relay needs but lacks, and logs whenever they change. */
-export async function missingPrivileges(core: Core): Promise<MissingPrivilege[]> {
+export async function missingPrivileges(core: OutboxSetup): Promise<MissingPrivilege[]> {
   const needs = needsOf(core);
   const missing = [...await core.storage.missingPrivileges(needs)];
   for (const { level, what, repair } of await core.storage.rowSecurity(needs)) {

@@ -1,9 +1,10 @@
 import { realSleep } from "../../util/clock.ts";
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox } from "../../core.ts";
 import { requireEventId } from "../../util/uuid.ts";
 import type { DeliveryRecord } from "../../storage/contract/records.ts";
 import { requireKeys, requireValidOptions } from "../shared/filters.ts";
 import { CANCEL_REQUEST_KEY, isRoutingKey, ROUTER_KEY } from "../../storage/contract/routing.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** The final status of a delivery. */
 export interface SettledDelivery {
@@ -68,7 +69,7 @@ export async function settled(
   else core.registry.requireDurable(receivers, "wait for");
   for (let wait = MIN_POLL_MS;; wait = Math.min(wait * 2, MAX_POLL_MS)) {
     signal?.throwIfAborted();
-    const rows = await rowsOf(core, eventId, receivers);
+    const rows = await rowsOf(core.storage, eventId, receivers);
     if (rows.every(isSettled)) return rows.map(({ receiverKey, target, status }) => ({ receiverKey, target, status }));
     // Uses real time, since a test's frozen clock would block forever.
     await realSleep(wait, signal);
@@ -76,11 +77,11 @@ export async function settled(
 }
 
 async function rowsOf(
-  core: Core,
+  storage: Backend,
   eventId: string,
   receivers: readonly string[] | undefined,
 ): Promise<DeliveryRecord[]> {
-  const rows = await core.storage.findDeliveries({ eventId });
+  const rows = await storage.findDeliveries({ eventId });
   return rows.filter(({ receiverKey, status }) => {
     // Until an event is routed, one delivery stands for those of all its receivers.
     if (isRoutingKey(receiverKey) && status !== "succeeded") return true;

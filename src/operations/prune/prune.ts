@@ -1,5 +1,5 @@
 import { errorType, logger } from "../../util/log.ts";
-import { type Core, coreOf, DEFAULT_APP, type Outbox } from "../../core.ts";
+import { coreOf, DEFAULT_APP, type Outbox, type OutboxSetup } from "../../core.ts";
 import { rejectUnknownOptions, requireInteger } from "../../util/validation.ts";
 import { MAX_PRUNE_ROWS } from "../../declaration/settings.ts";
 import { type Duration, longDuration } from "../../util/duration.ts";
@@ -16,6 +16,7 @@ import { PruneCursors, scanAll, type Scanner } from "./prune_cursors.ts";
 import { type PrunePolicy, readPrunePolicy } from "./prune_policy.ts";
 import { RemovedEventSweeper } from "./removed_events.ts";
 import { cancelQueries } from "../cancel/queries.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 const log = logger(["relay"]);
 
@@ -97,7 +98,7 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
   const now = options.now === undefined ? undefined : instantOf(options.now, "the option now");
   if (batchRows !== undefined) requireInteger(batchRows, 1, MAX_PRUNE_ROWS, "the option batchRows");
   requireLimit(limit);
-  requireCanChange(core, options, "prune events");
+  requireCanChange(core.storage, options, "prune events");
   const { record, confirmed } = scopeOf(options);
   const { policy, declarations } = await readPrunePolicy(core, olderThanMs).catch((error) => {
     // Postgres' `statement_timeout` gives the same error here as in the prune's other statements.
@@ -149,7 +150,7 @@ async function sweepDeletedEvents(
   return total;
 }
 
-async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned> {
+async function countPrunable(core: OutboxSetup, request: CheckedPrune): Promise<Pruned> {
   const { policy, limit, now = core.clock.now() } = request;
   // The storage counts in one statement, but only for a single retention.
   if (policy.longerMs.length > 0) return await previewPrune(core, request, () => {});
@@ -158,7 +159,7 @@ async function countPrunable(core: Core, request: CheckedPrune): Promise<Pruned>
 
 /** Counts and records the events that a prune would delete, in the same order. */
 async function previewPrune(
-  core: Core,
+  core: OutboxSetup,
   { policy, plan, limit, now, signal }: CheckedPrune,
   record: (eventId: string) => void,
 ): Promise<Pruned> {
@@ -196,7 +197,7 @@ type Pass = Pick<
  * that another application has. `own` is an event's own period. It runs last, to finish events that an interrupted or
  * concurrent prune has left partly deleted.
  */
-function passesOf(core: Core, policy: PrunePolicy): Pass[] {
+function passesOf(core: OutboxSetup, policy: PrunePolicy): Pass[] {
   const common = {
     retentionMs: policy.retentionMs,
     blockingReceivers: policy.blockingReceivers,
@@ -216,7 +217,7 @@ function passesOf(core: Core, policy: PrunePolicy): Pass[] {
   return [{ ...common, rule: "succeeded" }, { ...common, rule: "settled" }, ...byAge, { ...common, rule: "own" }];
 }
 
-function warnOfKeptEvents(core: Core, app: string, event: string): void {
+function warnOfKeptEvents(core: OutboxSetup, app: string, event: string): void {
   warnOnce(core, "kept events", app, () => {
     const other = app === DEFAULT_APP ? "an application without a name" : "app {app}";
     log.warn(
@@ -248,7 +249,7 @@ export interface CheckedPrune {
  *
  * @throws the signal's reason when it aborts
  */
-export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> {
+export async function prune(core: OutboxSetup, request: CheckedPrune): Promise<Pruned> {
   const { policy, plan, batchRows: maxRows, limit, only, scan, signal, onProgress } = request;
   const nowOf = () => request.now ?? core.clock.now();
   let events = 0;
@@ -292,7 +293,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
       return !hasDeleted && batch.next === after ? END_OF_SCAN : { next: batch.next, hasDeleted };
     });
   }
-  if (only === undefined) await pruneTargets(core, plan, nowOf(), signal);
+  if (only === undefined) await pruneTargets(core.storage, plan, nowOf(), signal);
   if (only === undefined && await plan.shouldRun("pruneCancellations")) {
     await core.storage.queries(cancelQueries).pruneCancellations();
   }
@@ -301,7 +302,7 @@ export async function prune(core: Core, request: CheckedPrune): Promise<Pruned> 
 
 /** Deletes idle targets' limit records and pauses. A failure only warns, since the events have been pruned. */
 async function pruneTargets(
-  { storage }: Core,
+  storage: Backend,
   plan: CleanupPlan,
   now: Instant | undefined,
   signal?: AbortSignal,

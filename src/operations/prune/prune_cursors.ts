@@ -4,7 +4,7 @@
  * Each scan goes from the oldest row to the newest, so kept rows collect at its start. A prune therefore begins behind
  * them, at the scan's frontier. It then rechecks them, from where the previous prune stopped.
  */
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { errorType, logger } from "../../util/log.ts";
 import { stateOf } from "../../util/resettable_state.ts";
@@ -41,13 +41,13 @@ const createCursors = (): Map<string, Cursors> => new Map();
 
 /** The cursors of one prune. Disposal stores those that have moved. */
 export class PruneCursors implements AsyncDisposable {
-  readonly #core: Core;
+  readonly #core: OutboxSetup;
   readonly #byScan: Map<string, Cursors>;
   readonly #recheckedPages: number;
   #hasMoved = false;
 
   /** @param recheckedPages how many pages of kept rows each scan rechecks; `Infinity` for all */
-  constructor(core: Core, declarations: readonly DeclarationRecord[], recheckedPages: number) {
+  constructor(core: OutboxSetup, declarations: readonly DeclarationRecord[], recheckedPages: number) {
     this.#core = core;
     this.#byScan = stateOf(core, createCursors);
     this.#recheckedPages = recheckedPages;

@@ -2,7 +2,7 @@
  * Decides what a prune must keep for other processes on the same tables, from what they have recorded. A process knows
  * only its own events and receivers. When in doubt about any other, it keeps the row.
  */
-import { type Core, DEFAULT_APP } from "../../core.ts";
+import { type AppSetup, type Core, DEFAULT_APP, type OutboxSetup } from "../../core.ts";
 import { foreignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import { MigrationsMissing } from "../../errors.ts";
 import {
@@ -23,6 +23,8 @@ import {
   type StoredProfile,
 } from "../../announcing/declarations.ts";
 import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+import type { Registry } from "../../declaration/registry.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** How long an application keeps the events that declare no retention. `Infinity` if that is unknown. */
 export interface AppRetention {
@@ -59,16 +61,16 @@ interface OtherRetention extends AppRetention {
  * @param olderThanMs replaces this outbox's `retention` setting
  */
 export async function readPrunePolicy(
-  core: Core,
+  core: OutboxSetup,
   olderThanMs?: number,
 ): Promise<{ policy: PrunePolicy; declarations: readonly DeclarationRecord[] }> {
-  const { declarations, announcements } = await readRecords(core);
+  const { declarations, announcements } = await readRecords(core.storage);
   return { policy: prunePolicyOf(core, declarations, announcements, olderThanMs), declarations };
 }
 
 /** Like `readPrunePolicy`, for a caller that has read the records. */
 export function prunePolicyOf(
-  core: Core,
+  core: AppSetup,
   declarations: readonly DeclarationRecord[],
   announcements: readonly LastAnnouncement[],
   olderThanMs?: number,
@@ -86,15 +88,15 @@ export function prunePolicyOf(
     .sort((a, b) => b.retentionMs - a.retentionMs);
   const own = { app: core.identity.app, retentionMs };
   // Work that was never done expires only by a retention that its own application has chosen.
-  const isChosen = core.isRetentionSet || olderThanMs !== undefined;
+  const isChosen = core.settings.isRetentionSet || olderThanMs !== undefined;
   const ownReceivers = others.some(({ keepsUndelivered }) => keepsUndelivered) ? core.registry.durableKeys : null;
   return {
     retentionMs,
     longerMs: [...new Set(longestFirst.map((other) => other.retentionMs))].reverse(),
     retentionOf: (eventName) => longestFirst.find((other) => other.appliesTo(eventName)) ?? own,
-    blockingReceivers: blockingReceivers(core, declarations, announcements),
+    blockingReceivers: blockingReceivers(core.registry, declarations, announcements),
     expiringReceivers: isChosen ? ownReceivers : [],
-    awaitedEvents: awaitedEvents(core, declarations, profiles),
+    awaitedEvents: awaitedEvents(core.registry, declarations, profiles),
   };
 }
 
@@ -103,7 +105,7 @@ export function prunePolicyOf(
  * `check` gets no declarations if it cannot read them.
  */
 function awaitedEvents(
-  { registry }: Core,
+  registry: Registry,
   declarations: readonly DeclarationRecord[],
   profiles: readonly StoredProfile[],
 ): string[] | null {
@@ -115,7 +117,7 @@ function awaitedEvents(
 
 /** @throws {Error} if this role may not read them, because the prune could then only guess what to keep */
 async function readRecords(
-  { storage }: Core,
+  storage: Backend,
 ): Promise<{ declarations: DeclarationRecord[]; announcements: LastAnnouncement[] }> {
   try {
     // One after the other, so that a scheduled prune needs only one connection.
@@ -140,7 +142,7 @@ type Relation =
   | "other";
 
 /** The retentions that stored profiles ask of this process. */
-function declaredRetentions(core: Core, profiles: readonly StoredProfile[]): OtherRetention[] {
+function declaredRetentions(core: AppSetup, profiles: readonly StoredProfile[]): OtherRetention[] {
   const own = { ...profileOf(core), app: core.identity.app };
   return profiles.flatMap((stored) => {
     const relation = relationOf(stored, own, profiles);
@@ -190,7 +192,7 @@ function relationOf(
 
 /** Applications that have receivers of their own but no profile, as on an earlier release, may keep events for ever. */
 function unknownRetentions(
-  { identity, registry }: Core,
+  { identity, registry }: Pick<Core, "registry" | "identity">,
   profiles: readonly StoredProfile[],
   announcements: readonly LastAnnouncement[],
 ): OtherRetention[] {
@@ -206,7 +208,7 @@ function unknownRetentions(
 
 /** A receiver that is not listed here counts as blocking, unless all who have declared it let its keys continue. */
 function blockingReceivers(
-  { registry }: Core,
+  registry: Registry,
   declarations: readonly DeclarationRecord[],
   announcements: readonly LastAnnouncement[],
 ): string[] | null {

@@ -25,6 +25,8 @@ import { doubtfulGaps, recordBackfill } from "../missed/record_backfill.ts";
 import { definedOptions } from "../../util/defined_options.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
 import { replayQueries } from "./queries.ts";
+import type { ResolvedSettings } from "../../declaration/settings.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** Options of {@linkcode backfill}. */
 export interface BackfillOptions extends EventPeriod {
@@ -107,26 +109,26 @@ export async function backfill(
   const core = coreOf(outbox, OPERATION);
   requireName(receiverKey, OPERATION, "the receiver's key");
   core.registry.requireDurable([receiverKey], OPERATION);
-  validate(core, options);
-  const names = eventNamesFor(core, receiverKey, options.events);
+  validate(core.settings, options);
+  const names = eventNamesFor(core.registry, receiverKey, options.events);
   const receiver = core.registry.receivers.get(receiverKey)!;
   // An ordered receiver is backfilled in write order, where events after the cursor can have lower ids than it. So the
   // cursor must not narrow the id range; the scan applies it instead.
   const period = receiver.policy.ordered ? { ...options, after: undefined } : options;
   const { range, match } = resolvePeriod(period, "asc", OPERATION);
-  requireCanChange(core, options, OPERATION);
+  requireCanChange(core.storage, options, OPERATION);
   const result = await new BackfillRun(core, receiver, options).run(range, { ...match, names });
-  return { ...result, added: await confirmedCount(core, OPERATION, result.added, options) };
+  return { ...result, added: await confirmedCount(core.storage, OPERATION, result.added, options) };
 }
 
-function validate(core: Core, options: BackfillOptions): void {
+function validate(settings: ResolvedSettings, options: BackfillOptions): void {
   requireValidOptions(options, OPTIONS, OPERATION);
   const { rate, maxBacklog = Infinity } = options;
   for (const flag of FLAGS) requireFlag(options[flag], OPERATION, flag);
   if (options.after !== undefined) requireEventId(options.after, `${OPERATION} after a cursor`);
   if (rate !== undefined) requireInteger(rate, 1, 1_000_000, "the option rate");
   if (maxBacklog !== Infinity) requireInteger(maxBacklog, 1, 1_000_000, "the option maxBacklog");
-  if (core.settings.keepSettled || options.allowRepeats || options.dryRun) return;
+  if (settings.keepSettled || options.allowRepeats || options.dryRun) return;
   throw new TypeError(
     `Cannot ${OPERATION}: with keepSettled: false, events that were already delivered would be delivered again; ` +
       "limit the time range and set allowRepeats (--allow-repeats)",
@@ -138,7 +140,7 @@ function validate(core: Core, options: BackfillOptions): void {
  *
  * @throws {RangeError} if the receiver does not listen to one of `events`
  */
-export function eventNamesFor({ registry }: Core, receiverKey: string, events: BackfillOptions["events"]): string[] {
+export function eventNamesFor(registry: Registry, receiverKey: string, events: BackfillOptions["events"]): string[] {
   const all = [...registry.events.keys()].filter((name) =>
     registry.receiversOf(name).some(({ key }) => key === receiverKey)
   );
@@ -213,7 +215,7 @@ class BackfillRun {
       const cursor = this.#receiver.policy.ordered ? cursorOf(header) : id;
       const event = byId.get(id);
       if (event === undefined || isErased(event)) continue; // pruned or erased since the scan
-      const isLeftOut = isSuppressed && (!includeSuppressed || await awaitsIntake(this.#core, id));
+      const isLeftOut = isSuppressed && (!includeSuppressed || await awaitsIntake(this.#core.storage, id));
       // The router gives an unrouted event its deliveries.
       if (unrouted.has(id) || isLeftOut) {
         if (isSuppressed) this.#totals.suppressed++;
@@ -252,7 +254,7 @@ class BackfillRun {
     if (batch.length === 0) return;
     const { dryRun, signal } = this.#options;
     // Counting first lets a repeated run pass over finished batches without locking or waiting.
-    let { added } = await countChanges(this.#core, batch, (counts) => counts.added, this.#options);
+    let { added } = await countChanges(this.#core.storage, batch, (counts) => counts.added, this.#options);
     if (added > 0 && !dryRun) {
       await this.#waitForCapacity();
       const deliveries = batch.flatMap(({ deliveries }) => deliveries);

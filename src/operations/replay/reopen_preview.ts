@@ -1,10 +1,10 @@
 // Previews (see `shared/preview.ts`) for backfill and replay. Their deliveries may not exist yet, so each is identified
 // by its receiver, target and event instead of an id.
-import type { Core } from "../../core.ts";
 import type { NewDelivery, Reopened, Reopening } from "../../storage/contract/records.ts";
 import type { Instant } from "../../util/instant.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { replayQueries } from "./queries.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 type DeliveryIdentity = Pick<NewDelivery, "receiverKey" | "target" | "eventId">;
 
@@ -25,7 +25,7 @@ export function isPreviewed(delivery: DeliveryIdentity, options: object, settled
  * @param changesOf how many of the counted deliveries the operation changes
  */
 export async function countChanges(
-  { storage }: Core,
+  storage: Backend,
   batch: readonly Reopening[],
   changesOf: (counts: Reopened) => number,
   options: object,

@@ -14,6 +14,8 @@ import { unmask } from "../shared/references.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
 import { cancelQueries } from "../cancel/queries.ts";
 import { replayQueries } from "./queries.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 /** Events per query. Kept small because payloads are loaded too. */
 const EVENTS_PER_QUERY = 200;
@@ -108,15 +110,15 @@ export async function replayEvents(
   if (!Array.isArray(eventIds)) throw new TypeError("Cannot replay events: expected a list of their ids");
   for (const id of eventIds) requireEventId(id, "replay events");
   core.registry.requireDurable(options.receivers, "replay to");
-  requireReplayOptions(core, options, "replay events");
+  requireReplayOptions(core.storage, options, "replay events");
   return await replay(core, eventIds, await unmask(core, options, "replay events"));
 }
 
 /** Validates the values of {@linkcode ReplayEventsOptions}, and that the replay may start. */
-export function requireReplayOptions(core: Core, options: ReplayEventsOptions, operation: string): void {
+export function requireReplayOptions(storage: Backend, options: ReplayEventsOptions, operation: string): void {
   requireTarget(options.target, operation);
   requireFlag(options.respectDue, operation, "respectDue");
-  requireCanChange(core, options, operation);
+  requireCanChange(storage, options, operation);
 }
 
 /** Replays events with validated options. */
@@ -133,14 +135,14 @@ export async function replay(
     // An old request would cancel its delivery again.
     if (!options.dryRun) await core.storage.queries(cancelQueries).pruneCancellations();
     const part = options.dryRun
-      ? await countChanges(core, batch, (counts) => counts.reopened + counts.added, options)
+      ? await countChanges(core.storage, batch, (counts) => counts.reopened + counts.added, options)
       : await core.storage.queries(replayQueries).reopen(batch, core.clock.now());
     if (!options.dryRun && part.reopened + part.added > 0) core.wake();
     reopened += part.reopened;
     added += part.added;
     options.onProgress?.({ done: done += batch.length, total: reopenings.length, reopened, added });
   }
-  await confirmedCount(core, "replay events", reopened + added, options);
+  await confirmedCount(core.storage, "replay events", reopened + added, options);
   return { reopened, added };
 }
 
@@ -167,12 +169,14 @@ async function reopeningsOf(
       if (header === undefined) continue; // committed after the replay began
       const firedAt = respectDue ? header.recordedAt : undefined;
       let deliveries: NewDelivery[] = [];
-      const candidates = header.isSuppressed && await awaitsIntake(core, event.id) ? intakesOf(core) : undefined;
-      for (const receiver of receiversFor(core, event, options, chosen, candidates)) {
+      const candidates = header.isSuppressed && await awaitsIntake(core.storage, event.id)
+        ? intakesOf(core.registry)
+        : undefined;
+      for (const receiver of receiversFor(core.registry, event, options, chosen, candidates)) {
         const targets = chosen?.(event.id, receiver.key);
         deliveries = deliveries.concat(
           receiver === core.registry.router
-            ? routerRow(core, event)
+            ? routerRow(core.settings, event)
             : await deliveriesOfStored(core, event, receiver, { firedAt, dryRun, targets }),
         );
       }
@@ -209,7 +213,7 @@ export interface ReplayPreview {
 
 /** Inspects the events of a replay without loading payloads or running the application's code. */
 export async function previewReplay(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   eventIds: readonly string[],
   options: ReplayEventsOptions,
   chosen?: ChosenTargets,
@@ -217,7 +221,7 @@ export async function previewReplay(
   const preview: ReplayPreview = { undeclared: 0, noReceiver: 0 };
   for (const ids of pagesOf(eventIds)) {
     for (const { id, name } of await core.storage.queries(eventLogQueries).headers(ALL_EVENTS, { ids }, ids.length)) {
-      const receivers = receiversFor(core, { id, name }, options, chosen);
+      const receivers = receiversFor(core.registry, { id, name }, options, chosen);
       if (receivers.length === 0) preview[core.registry.events.has(name) ? "noReceiver" : "undeclared"]++;
     }
   }
@@ -225,19 +229,19 @@ export async function previewReplay(
 }
 
 /** The SQL intake, if the outbox lists it. */
-function intakesOf({ registry }: Core): Receiver[] {
+function intakesOf(registry: Registry): Receiver[] {
   return [...registry.receivers.values()].filter(isIntake);
 }
 
 function receiversFor(
-  core: Core,
+  registry: Registry,
   event: Pick<EventHeader, "id" | "name">,
   { receivers, target }: ReplayEventsOptions,
   chosen: ChosenTargets | undefined,
-  candidates = core.registry.receiversOf(event.name),
+  candidates = registry.receiversOf(event.name),
 ): Receiver[] {
   // Only a selection of deliveries can name the router, as to undo the cancellation of an unrouted event.
-  const router = chosen && core.registry.router;
+  const router = chosen && registry.router;
   return candidates.concat(router ?? []).filter(({ key, policy }) =>
     policy.mode === "durable" && (receivers === undefined || receivers.includes(key)) &&
     (chosen ? chosen(event.id, key).length > 0 : target === undefined || policy.targets !== undefined)

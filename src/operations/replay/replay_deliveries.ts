@@ -78,7 +78,7 @@ export async function replayDeliveries(
   );
   requireSelection(options);
   core.registry.requireRunnable(options.receivers, "replay to");
-  requireReplayOptions(core, options, OPERATION);
+  requireReplayOptions(core.storage, options, OPERATION);
   options = await unmask(core, options, OPERATION);
   const { eventIds, chosen } = await select(outbox, options);
   const { reopened, added } = await replay(core, eventIds, options, chosen);

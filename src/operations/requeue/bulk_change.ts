@@ -1,5 +1,5 @@
 // What `requeueDead`, `retryNow` and `dismissDeliveries` share: their options, and a rate-limited loop over the rows.
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import type { Progress } from "../../util/progress.ts";
 import { requireInteger } from "../../util/validation.ts";
 import { BatchRateLimiter } from "../shared/batch_rate_limiter.ts";
@@ -55,14 +55,14 @@ export function requireBulkOptions(options: BulkOptions, operation: string, extr
  * @returns the total
  */
 export async function changeInBatches<Row extends { readonly id: string; readonly receiverKey: string }>(
-  core: Core,
+  core: OutboxSetup & Pick<Core, "wake">,
   operation: string,
   pages: AsyncIterable<readonly Row[]>,
   changeBatch: (batch: readonly Row[]) => Promise<number>,
   options: BulkOptions,
 ): Promise<number> {
   const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
-  requireCanChange(core, options, operation);
+  requireCanChange(core.storage, options, operation);
   const { record } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   const change = async (batch: readonly Row[]): Promise<number> => {
@@ -83,5 +83,5 @@ export async function changeInBatches<Row extends { readonly id: string; readonl
       if (done >= limit) return done;
     }
   }
-  return await confirmedCount(core, operation, done, options);
+  return await confirmedCount(core.storage, operation, done, options);
 }

@@ -1,4 +1,4 @@
-import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { type Core, coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import type { EndedRecord } from "../../storage/sql/queries/delivery_pages.ts";
 import type { Progress } from "../../util/progress.ts";
 import { endedPages } from "../shared/ended.ts";
@@ -95,7 +95,10 @@ function requireOptions(options: DismissDeliveriesOptions): void {
   }
 }
 
-async function* selection(core: Core, options: DismissDeliveriesOptions): AsyncGenerator<EndedRecord[]> {
+async function* selection(
+  core: OutboxSetup & Pick<Core, "background">,
+  options: DismissDeliveriesOptions,
+): AsyncGenerator<EndedRecord[]> {
   const { confirmed } = scopeOf(options);
   const rowByReceiver = new Map<string, EndedRecord>();
   for (const status of options.status === undefined ? STATUSES : [options.status]) {

@@ -67,7 +67,10 @@ export async function requeueDead(outbox: Outbox, options: RequeueDeadOptions = 
   return { requeued: await changeInBatches(core, OPERATION, selection(core, options), requeue, options) };
 }
 
-async function* selection(core: Core, options: RequeueDeadOptions): AsyncGenerator<EndedRecord[]> {
+async function* selection(
+  core: Pick<Core, "storage" | "clock">,
+  options: RequeueDeadOptions,
+): AsyncGenerator<EndedRecord[]> {
   const { confirmed } = scopeOf(options);
   for await (const page of endedPages(core, { ...options, status: "dead" }, options.signal)) {
     // Without its event there is nothing to deliver.

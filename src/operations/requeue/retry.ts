@@ -67,7 +67,10 @@ export async function retryNow(outbox: Outbox, options: RetryNowOptions = {}): P
 }
 
 /** Yields all rows at once, oldest first. A scan between batches would meet the rows that have failed again. */
-async function* selection({ storage, clock }: Core, options: RetryNowOptions): AsyncGenerator<Selected[]> {
+async function* selection(
+  { storage, clock }: Pick<Core, "storage" | "clock">,
+  options: RetryNowOptions,
+): AsyncGenerator<Selected[]> {
   const { receivers, target, deliveryIds, fingerprint, includeScheduled = false, signal } = options;
   const { confirmed } = scopeOf(options);
   const isSelected = (row: RetryableRecord): boolean =>

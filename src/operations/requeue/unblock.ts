@@ -57,7 +57,7 @@ export async function unblockKey(
   }
   ({ key } = await unmask(core, { key }, "unblock a key"));
   requireName(key, "unblock a key", "the key");
-  requireCanChange(core, options, "unblock a key");
+  requireCanChange(core.storage, options, "unblock a key");
   const { record, confirmed } = scopeOf(options);
   const needsRows = record || confirmed || options.dryRun;
   const rows = needsRows ? await core.storage.queries(blockedKeyQueries).blocking(receiverKey, key) : undefined;
@@ -66,5 +66,5 @@ export async function unblockKey(
   if (options.dryRun) return { passed: ids!.length };
   const passed = await core.storage.queries(blockedKeyQueries).unblock(receiverKey, key, core.clock.now(), ids);
   if (passed > 0) core.wake();
-  return { passed: await confirmedCount(core, "unblock a key", passed, options) };
+  return { passed: await confirmedCount(core.storage, "unblock a key", passed, options) };
 }

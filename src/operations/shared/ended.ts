@@ -20,7 +20,7 @@ export interface EndedSelection {
  * @throws the signal's reason when it has aborted before a read
  */
 export async function* endedPages(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   selection: EndedSelection,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<readonly EndedRecord[]> {

@@ -1,10 +1,10 @@
 // How operations validate a selection of rows, and split it into batches.
-import type { Core } from "../../core.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import { rejectUnknownOptions, requireCallable, requireFlag, requireInteger, show } from "../../util/validation.ts";
 import { byId } from "../../storage/sql/claimed.ts";
 import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { requireEventId } from "../../util/uuid.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /** Rows per batch. Each batch is one transaction. */
 export const BATCH_ROWS = 500;
@@ -88,14 +88,14 @@ export async function* pagesOf<Row>(
 
 /** Validates the options that all changes have, and that the change may start. Call it after validating the rest. */
 export function requireCanChange(
-  core: Core,
+  storage: Backend,
   options: { readonly dryRun?: unknown; readonly onProgress?: unknown; readonly signal?: AbortSignal | undefined },
   operation: string,
 ): void {
   requireFlag(options.dryRun, operation, "dryRun");
   requireCallable(options.onProgress, operation, "onProgress");
   options.signal?.throwIfAborted();
-  rejectSelfDeadlock(core, operation);
+  rejectSelfDeadlock(storage, operation);
 }
 
 /** Validates a list of receiver keys. Unregistered keys are allowed, so operators can clean up removed receivers. */

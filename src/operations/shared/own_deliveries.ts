@@ -1,11 +1,12 @@
 /** Keeps a recovery operation that names no receiver away from other applications' deliveries on the same tables. */
-import { type Core, DEFAULT_APP } from "../../core.ts";
+import { type Core, DEFAULT_APP, type OutboxSetup } from "../../core.ts";
 import { describeOwner, readForeignReceivers } from "../../delivery/fetcher/foreign_receivers.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { logger } from "../../util/log.ts";
 import { warnOnce } from "../../util/once.ts";
 import { overlaps, profilesIn, type StoredProfile } from "../../announcing/declarations.ts";
 import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+import type { Registry } from "../../declaration/registry.ts";
 
 const log = logger(["operations"]);
 
@@ -18,12 +19,12 @@ export interface NamingFilters {
 
 /** Leaves other applications' deliveries out of the pages, unless the filters name them. */
 export async function* withoutForeignDeliveries<Row extends { readonly receiverKey: string }>(
-  core: Core,
+  core: OutboxSetup,
   operation: string,
   pages: AsyncIterable<readonly Row[]>,
   filters: NamingFilters,
 ): AsyncGenerator<readonly Row[]> {
-  if (namesDeliveries(filters) || !standsForApplication(core)) return yield* pages;
+  if (namesDeliveries(filters) || !standsForApplication(core.registry)) return yield* pages;
   let owners: ReadonlyMap<string, string> | undefined;
   for await (const page of pages) {
     const unlisted = new Set(page.map((row) => row.receiverKey).filter((key) => !core.registry.receivers.has(key)));
@@ -45,18 +46,22 @@ export async function* withoutForeignDeliveries<Row extends { readonly receiverK
 
 /** The receivers of other applications that an operation with these filters must leave alone. */
 export async function receiversToSpare(
-  core: Core,
+  core: OutboxSetup,
   filters: NamingFilters,
   within: StorageTransaction | undefined,
 ): Promise<string[]> {
-  if (namesDeliveries(filters) || !standsForApplication(core)) return [];
+  if (namesDeliveries(filters) || !standsForApplication(core.registry)) return [];
   const owners = await readForeignReceivers(core, "background", within);
   return [...owners.keys()].filter((key) => !core.registry.receivers.has(key));
 }
 
 /** @throws {TypeError} if neither the outbox nor the filters say which of several applications is meant */
-export async function requireOneApplication(core: Core, operation: string, filters: NamingFilters): Promise<void> {
-  if (namesDeliveries(filters) || standsForApplication(core)) return;
+export async function requireOneApplication(
+  core: Pick<Core, "storage" | "registry">,
+  operation: string,
+  filters: NamingFilters,
+): Promise<void> {
+  if (namesDeliveries(filters) || standsForApplication(core.registry)) return;
   const profiles = profilesIn(
     await core.storage.queries(applicationQueries).declarations(),
     await core.storage.queries(applicationQueries).lastAnnouncements("background"),
@@ -73,7 +78,7 @@ function namesDeliveries({ receivers, deliveryIds, eventIds }: NamingFilters): b
 }
 
 /** False for the outbox of a command without a module. */
-function standsForApplication({ registry }: Core): boolean {
+function standsForApplication(registry: Registry): boolean {
   return registry.durableKeys.length > 0;
 }
 

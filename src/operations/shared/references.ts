@@ -54,7 +54,10 @@ export function messageReference({ consumer, messageId }: Pick<InboxMessage, "co
  * The targets that have a pause, each with a reference to it: when it began, and which it is of those that began then.
  * Their number is part of that, so that a reference never passes to another pause when one is removed.
  */
-export async function pausedTargets({ storage, clock }: Core, within?: StorageTransaction): Promise<PausedTarget[]> {
+export async function pausedTargets(
+  { storage, clock }: Pick<Core, "storage" | "clock">,
+  within?: StorageTransaction,
+): Promise<PausedTarget[]> {
   const { records } = await storage.queries(pauseQueries).read(clock.now(), within);
   const ofTargets = records.filter(({ target }) => target).sort((a, b) => compareStrings(a.name, b.name));
   return [...Map.groupBy(ofTargets, ({ sinceMs }) => sinceMs)].flatMap(([sinceMs, group]) =>
@@ -74,7 +77,7 @@ export function referenceIn(value: unknown): { field: MaskedField; rowId: string
  * @throws {RangeError} if one belongs to another option or its row is gone, because it would silently select nothing
  */
 export async function unmask<Options extends { readonly [Field in MaskedField]?: unknown }>(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   options: Options,
   operation: string,
   within?: StorageTransaction,
@@ -98,7 +101,7 @@ export async function unmask<Options extends { readonly [Field in MaskedField]?:
 }
 
 async function storedValue(
-  core: Core,
+  core: Pick<Core, "storage" | "clock">,
   field: MaskedField,
   rowId: string,
   within: StorageTransaction | undefined,

@@ -1,12 +1,12 @@
-import type { Core } from "../../core.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
+import type { Backend } from "../../storage/contract/backend.ts";
 
 /**
  * Returns the number of rows that an operation has changed. None may mean that an earlier call did the work, so that
  * answer waits for the synchronous standby as a change would have.
  */
 export async function confirmedCount(
-  { storage }: Core,
+  storage: Backend,
   operation: string,
   count: number,
   { dryRun }: { readonly dryRun?: boolean | undefined },

@@ -2,7 +2,7 @@
  * Warns of a receiver or consumer that an operation names and that no process has recorded. Operations accept any name,
  * so that operators can clean up after a removed one, and a misspelt name would otherwise just select nothing.
  */
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { trackInBackground } from "../../util/background.ts";
 import { setBounded } from "../../util/bounded_map.ts";
@@ -22,11 +22,11 @@ const createChecked = (): Record<Kind, Map<string, true>> => ({ receiver: new Ma
  * Returns the keys that this outbox does not list, and that no earlier call has returned. Each key therefore costs one
  * lookup at most. The command calls this first, because it has its own notice.
  */
-export function takeUncheckedReceivers(core: Core, keys: readonly string[] = []): string[] {
+export function takeUncheckedReceivers(core: OutboxSetup, keys: readonly string[] = []): string[] {
   return takeUnchecked(core, "receiver", keys.filter((key) => !core.registry.receivers.has(key)));
 }
 
-function takeUnchecked(core: Core, kind: Kind, names: readonly string[]): string[] {
+function takeUnchecked(core: OutboxSetup, kind: Kind, names: readonly string[]): string[] {
   const checked = stateOf(core, createChecked)[kind];
   const unchecked = [...new Set(names)].filter((name) => !checked.has(name));
   for (const name of unchecked) setBounded(checked, name, true, MAX_SUBJECTS);
@@ -40,7 +40,7 @@ function takeUnchecked(core: Core, kind: Kind, names: readonly string[]): string
  * @param within the transaction that the operation runs in
  */
 export async function warnOfUnknownReceivers(
-  core: Core,
+  core: OutboxSetup & Pick<Core, "background">,
   operation: string,
   keys: readonly string[] | undefined,
   found: readonly { readonly receiverKey: string }[],
@@ -64,7 +64,7 @@ export async function warnOfUnknownReceivers(
 
 /** Never rejects. */
 export async function warnOfUnknownConsumers(
-  core: Core,
+  core: OutboxSetup,
   operation: string,
   names: readonly string[] = [],
 ): Promise<void> {

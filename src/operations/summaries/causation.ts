@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { type ChainEvent, summaryQueries } from "./queries.ts";
 import { maskEvents } from "../inspect/masks.ts";
 import { unmask } from "../shared/references.ts";
@@ -13,7 +13,7 @@ export interface CausationNode extends ChainEvent {
 
 /** Nests a correlation's events by cause. An event whose cause is missing or outside the chain becomes a root. */
 export async function causationTree(
-  core: Core,
+  core: OutboxSetup,
   correlationId: string,
 ): Promise<{ roots: CausationNode[]; count: number; isPartial: boolean }> {
   const stored = await unmask(core, { correlationId }, "show a causation tree");

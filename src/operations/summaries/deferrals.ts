@@ -45,7 +45,7 @@ export interface OldestOwed {
 
 /** Sends queries only for the receivers that are behind. Omits what a pause or a relay's report explains. */
 export async function deferredBacklogs(
-  core: Core,
+  core: Pick<Core, "storage" | "registry">,
   receivers: readonly OldestOwed[],
   relays: readonly LiveRelay[],
   pauses: PauseSnapshot,
@@ -53,7 +53,7 @@ export async function deferredBacklogs(
   const { nowMs } = pauses;
   const pausesOf = indexByTarget(pauses.records);
   const isPaused = (receiverKey: string, target: string): boolean =>
-    pausedUntilMs(core, { records: pausesOf(target), nowMs }, receiverKey, target) > nowMs;
+    pausedUntilMs(core.registry, { records: pausesOf(target), nowMs }, receiverKey, target) > nowMs;
   const limits = {
     owedBefore: BigInt(Math.floor(nowMs - BEHIND_AFTER_MS)) * 1000n,
     retryAfter: BigInt(Math.floor(nowMs - CURRENT_FOR_MS)) * 1000n,

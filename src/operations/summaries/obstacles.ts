@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { OutboxSetup } from "../../core.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
 import { type LiveRelay, liveRelays, outagesOf } from "../monitor/workers.ts";
 import { type DeferredBacklog, deferredBacklogs } from "./deferrals.ts";
@@ -20,11 +20,11 @@ export interface Obstacles {
 }
 
 /** Sends no query if none of the receivers has a backlog. */
-export async function obstaclesOf(core: Core, receivers: readonly ReceiverSummary[]): Promise<Obstacles> {
+export async function obstaclesOf(core: OutboxSetup, receivers: readonly ReceiverSummary[]): Promise<Obstacles> {
   const withOwed = receivers.filter(({ owed }) => owed > 0);
   if (withOwed.length === 0) return { reported: [], deferred: [] };
   const now = core.clock.now();
-  const relays = await liveRelays(core, now);
+  const relays = await liveRelays(core.storage, now);
   const failing = withOwed.flatMap(({ receiverKey, failing, oldest }) =>
     failing > 0 && oldest !== null ? [{ receiverKey, sinceMs: oldest.sinceMs }] : []
   );

@@ -1,4 +1,4 @@
-import type { Core } from "../../core.ts";
+import type { Core, OutboxSetup } from "../../core.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import { type DeliverySample, summaryQueries } from "./queries.ts";
 import type { QueueSample } from "../../storage/sql/backend_queries/samples.ts";
@@ -27,7 +27,7 @@ export interface ReceiverSummary extends QueueSample {
 /**
  * Summarizes the durable receivers and any others with unfinished deliveries, ordered by key, or `only` one of them.
  */
-export async function summarizeReceivers(core: Core, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
+export async function summarizeReceivers(core: OutboxSetup, nowMs: number, only?: string): Promise<ReceiverSummary[]> {
   const queues = await core.storage.queries(summaryQueries).queues(core.clock.now(), only);
   const allPauses = await maskPauses(core, await activePauses(core));
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
@@ -63,19 +63,22 @@ export function withGaps(summary: ReceiverSummary, gaps: readonly { receiverKey:
 }
 
 /** A receiver's first owed deliveries. */
-export function nextDeliveries(core: Core, receiverKey: string): Promise<DeliverySample[]> {
+export function nextDeliveries(core: Pick<Core, "storage" | "clock">, receiverKey: string): Promise<DeliverySample[]> {
   return core.storage.queries(summaryQueries).head(receiverKey, LISTED_ROWS, core.clock.now());
 }
 
 /** When a receiver last succeeded, even if that delivery was pruned. */
-export async function lastSuccessOf({ storage, clock }: Core, receiverKey: string): Promise<Date | undefined> {
+export async function lastSuccessOf(
+  { storage, clock }: Pick<Core, "storage" | "clock">,
+  receiverKey: string,
+): Promise<Date | undefined> {
   const { successes: [last] } = await storage.queries(successQueries).lastSuccesses([receiverKey], clock.now());
   return last && dateOf(last.succeededAt);
 }
 
 /** A receiver's first blocked ordering keys, each with a delivery that blocks it, and whether there are more. */
 export async function firstBlockedKeys(
-  core: Core,
+  core: OutboxSetup,
   receiverKey: string,
 ): Promise<{ keys: { key: string; eventId: string; deliveryId?: string }[]; isPartial: boolean }> {
   const policy = core.registry.receivers.get(receiverKey)?.policy;

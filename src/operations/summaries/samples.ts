@@ -5,6 +5,6 @@ import { sharedQueries } from "../shared/queries.ts";
 export const ALL_ROWS = 2 ** 31 - 1;
 
 /** The database's time in milliseconds since 1970. */
-export function currentTime(core: Core): Promise<number> {
+export function currentTime(core: Pick<Core, "storage" | "clock">): Promise<number> {
   return core.storage.queries(sharedQueries).clock(core.clock.now());
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { importsOf, type SourceFile, sourceFiles } from "../../support/source_files.ts";
 
 const ROOT = "src/delivery/";
-/** The files directly in `src/delivery`: the entry points, and the code that connects the folders. */
+/** The files directly in `src/delivery`: the code that connects the folders. */
 const TOP_LEVEL = ".";
 
 /** Lowest first. A file may import only from its own layer and from earlier ones. */

@@ -103,6 +103,15 @@ describe("imports", () => {
     assert.deepEqual([...reached].filter((path) => optional.test(path)), []);
   });
 
+  it("of createOutbox and fire reach neither maintenance nor operations", () => {
+    const reached = new Set(["src/outbox.ts", "src/firing/fire.ts", "src/firing/join_transaction.ts"]);
+    for (const path of reached) {
+      // `createOutbox` imports only a type from there.
+      for (const target of graph.get(path)!) if (target !== "src/consuming/consumer.ts") reached.add(target);
+    }
+    assert.deepEqual([...reached].filter((path) => /^src\/(maintenance|operations)\//.test(path)), []);
+  });
+
   it("load the dashboard only on demand", () => {
     const outside = files.filter(({ path }) => folderOf(path) !== "dashboard").flatMap(importsOf);
     assert.deepEqual(outside.filter(({ target, isDynamic }) => target?.startsWith("src/dashboard/") && !isDynamic), []);

@@ -49,7 +49,6 @@ export function coreOf(storage: Partial<Backend>, settings: Settings = {}, optio
     traceContext: () => null,
     aroundDelivery: undefined,
     tasks: undefined,
-    isRetentionSet: false,
     background: new Set(),
     closing: new AbortController().signal,
   };

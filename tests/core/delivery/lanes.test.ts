@@ -29,7 +29,7 @@ function given(...receivers: Parameters<typeof buildRegistry>[0][number][]) {
     using pipeline = new DeliveryPipeline(core, {
       worker: "w",
       concurrency: 1,
-      receivers: receiversOf(core, lane),
+      receivers: receiversOf(core.registry, lane),
       suspensions,
     });
     const { rows } = await pipeline.claim(100);
@@ -40,14 +40,14 @@ function given(...receivers: Parameters<typeof buildRegistry>[0][number][]) {
 
 describe("lanes", () => {
   it("include the declared lanes and the default", () => {
-    assert.deepEqual(lanesOf(given(sms, plain, mail).core), ["default", "mail", "phone"]);
-    assert.deepEqual(lanesOf(given(mail).core), ["default", "mail"]);
-    assert.deepEqual(lanesOf(given().core), ["default"]);
+    assert.deepEqual(lanesOf(given(sms, plain, mail).core.registry), ["default", "mail", "phone"]);
+    assert.deepEqual(lanesOf(given(mail).core.registry), ["default", "mail"]);
+    assert.deepEqual(lanesOf(given().core.registry), ["default"]);
   });
 
   it("have the keys of their durable receivers", () => {
     const { core } = given(plain, mail, sms, veto);
-    assert.deepEqual(["default", "mail", null].map((lane) => receiversOf(core, lane)), [
+    assert.deepEqual(["default", "mail", null].map((lane) => receiversOf(core.registry, lane)), [
       ["stock"],
       ["mail"],
       ["stock", "mail", "sms"],
@@ -57,14 +57,14 @@ describe("lanes", () => {
   it("reject an unknown lane and list the declared ones", () => {
     const { core } = given(plain, mail, sms);
     for (const lane of ["mial", "", "Mail"]) {
-      assert.throws(() => requireLane(core, lane), {
+      assert.throws(() => requireLane(core.registry, lane), {
         name: "RangeError",
         message:
           `Cannot serve lane "${lane}": no listed receiver declares it. Use one of these lanes: default, mail, phone`,
       });
     }
-    for (const lane of [null, "default", "mail"]) requireLane(core, lane);
-    requireLane(given().core, "default");
+    for (const lane of [null, "default", "mail"]) requireLane(core.registry, lane);
+    requireLane(given().core.registry, "default");
   });
 
   it("a lane without a receiver of its own claims nothing, not everything", async () => {

@@ -323,7 +323,7 @@ export function pageTests(backend: Backend): void {
       assert.match(await shop.read("failures"), /Dead billing 2 messages .* Parked billing 1 message/);
       const core = coreOf(shop.outbox, "group");
       const totalOf = async (maxRows: number) => {
-        const { groups, isPartial } = await messageErrors(core, maxRows);
+        const { groups, isPartial } = await messageErrors(core.storage, maxRows);
         return [groups.reduce((sum, { count }) => sum + count, 0), isPartial];
       };
       assert.deepEqual([await totalOf(2), await totalOf(4)], [[3, true], [4, false]]);

@@ -8,7 +8,7 @@ import { claimed, coreOf } from "../given.ts";
 
 function given(row: Partial<ClaimedDelivery>, settings: Settings = {}, options: ReceiverOptions = {}) {
   const core = coreOf({}, settings, options);
-  return retryContextOf(core, new Attempt(core, claimed(1, row)));
+  return retryContextOf(core.settings, new Attempt(core, claimed(1, row)));
 }
 
 describe("the retry policy's input", () => {
