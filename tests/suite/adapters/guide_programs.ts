@@ -14,7 +14,6 @@ interface Rest {
 /** The application's settings, as `pg` takes them. */
 const CONFIG = "const config = JSON.parse(process.env.DATABASE_CONFIG!);";
 const IMPORT_POOL = 'import { Pool } from "pg";';
-const INSERT_WITH_PG = 'trx.query("insert into invoices values ($1)", [id])';
 
 function kysely(dialect: string, pool: string): Rest {
   return {
@@ -25,6 +24,19 @@ function kysely(dialect: string, pool: string): Rest {
     transaction: "db.transaction().execute(",
     insertOrder: 'trx.insertInto("orders").values({ id }).execute()',
     insertInvoice: 'trx.insertInto("invoices").values({ id }).execute()',
+  };
+}
+
+function sequelize(connect: string): Rest {
+  return {
+    prelude: `import { Sequelize, type Transaction } from "sequelize";
+      import { sequelizeAdapter } from "./sequelize_adapter.ts";
+      ${connect}
+      const Order = db.define("order", {}, { timestamps: false });
+      const Invoice = db.define("invoice", {}, { timestamps: false });`,
+    transaction: "db.transaction(",
+    insertOrder: "Order.create({ id }, { transaction: trx })",
+    insertInvoice: "Invoice.create({ id }, { transaction: trx })",
   };
 }
 
@@ -65,18 +77,6 @@ const REST: Readonly<Record<string, Rest>> = {
     insertOrder: 'trx("orders").insert({ id })',
     insertInvoice: 'trx("invoices").insert({ id })',
   },
-  "typeorm.ts": {
-    prelude: `import { DataSource, type EntityManager } from "typeorm";
-      import { typeormAdapter } from "@owed/outbox/orm";
-      import type { PostgresDriver } from "typeorm/driver/postgres/PostgresDriver.js";
-      import type { PgPoolConnection } from "@owed/outbox/postgres";
-      import { Invoice, Order } from "../entities.ts";
-      ${CONFIG}
-      const options = { ...config, type: "postgres", username: config.user, entities: [Order, Invoice] };`,
-    transaction: "db.transaction(",
-    insertOrder: "trx.insert(Order, { id })",
-    insertInvoice: "trx.insert(Invoice, { id })",
-  },
   "mikro.ts": {
     prelude: `import { EntitySchema, MikroORM } from "@mikro-orm/postgresql";
       ${CONFIG}
@@ -87,23 +87,16 @@ const REST: Readonly<Record<string, Rest>> = {
       type Trx = import("pg").PoolClient;`,
     transaction: "orm.em.fork().transactional(",
     insertOrder: "trx.create(Order, { id })",
-    insertInvoice: INSERT_WITH_PG,
+    insertInvoice: 'trx.query("insert into invoices values ($1)", [id])',
     printsFire: true,
   },
-  "sequelize.ts": {
-    prelude: `import { Sequelize } from "sequelize";
-      ${IMPORT_POOL}
-      ${CONFIG}
-      const { user: username, ssl, ...address } = config;
-      const db = new Sequelize({ ...address, username, dialect: "postgres", dialectOptions: { ssl }, logging: false });
-      const Order = db.define("order", {}, { timestamps: false });
-      const storage = postgresStorage((options) => new Pool({ ...config, ...options }));
-      type Trx = import("pg").PoolClient;`,
-    transaction: "db.transaction(",
-    insertOrder: "Order.create({ id }, { transaction: trx })",
-    insertInvoice: INSERT_WITH_PG,
-    printsFire: true,
-  },
+  "sequelize.ts": sequelize(`${IMPORT_POOL}
+    ${CONFIG}
+    const { user: username, ssl, ...address } = config;
+    const db = new Sequelize({ ...address, username, dialect: "postgres", dialectOptions: { ssl }, logging: false });`),
+  "sequelize_mysql.ts": sequelize(`import { mysqlStorage } from "@owed/outbox/mysql";
+    import { sequelizeMysqlPools } from "./sequelize_mysql_pools.ts";
+    const db = new Sequelize(process.env.DATABASE_URL!, { logging: false });`),
 };
 
 const DRIZZLE_SCHEMA = `import { integer, pgTable } from "drizzle-orm/pg-core";
@@ -112,7 +105,36 @@ export const invoices = pgTable("invoices", { id: integer().primaryKey() });
 `;
 
 /** The guide's programs that write through an ORM on `pg`. */
-export const WITH_ADAPTER: readonly string[] = ["drizzle", "kysely", "prisma", "prisma7", "knex", "typeorm"];
+export const WITH_ADAPTER: readonly string[] = [
+  "drizzle",
+  "kysely",
+  "prisma",
+  "prisma7",
+  "knex",
+  "typeorm",
+  "sequelize",
+];
+
+/** The guide's program for TypeORM, changed as the guide says for MySQL. */
+export function typeormOnMysql(program: string, storageLine: string): string {
+  return program
+    .replace(
+      /import .*postgresStorage.*/,
+      'import { mysqlStorage } from "@owed/outbox/mysql";\nimport type { PoolConnection } from "mysql2/promise";',
+    )
+    .replace(/import .*PostgresDriver.*/, 'import type { MysqlDriver } from "typeorm/driver/mysql/MysqlDriver.js";')
+    .replace(/const storage = .*\n/, storageLine);
+}
+
+/** Replaces the import of the reader's `DataSource` with one that has these options. */
+function withDataSource(program: string, options: string): string {
+  return program.replace(
+    /import .*data_source.*/,
+    `import { DataSource } from "typeorm";
+    import { Invoice, Order } from "../entities.ts";
+    const db = new DataSource({ ${options}, entities: [Order, Invoice] });`,
+  );
+}
 
 /** The runnable files of the guide, by name. */
 export function guidePrograms(guide: string): Map<string, string> {
@@ -136,6 +158,10 @@ export function guidePrograms(guide: string): Map<string, string> {
     "The guide should show the tested transaction",
   );
   files.delete("place_order.ts");
+  const typeorm = files.get("typeorm.ts")!;
+  const onMysql = typeormOnMysql(typeorm, files.get("typeorm_mysql.ts")!);
+  files.set("typeorm.ts", CONFIG + withDataSource(typeorm, '...config, type: "postgres", username: config.user'));
+  files.set("typeorm_mysql.ts", withDataSource(onMysql, 'type: "mysql", url: process.env.DATABASE_URL!'));
   // tests/frameworks/lucid.test.ts runs this one.
   files.delete("lucid.ts");
   return files.set("schema.ts", DRIZZLE_SCHEMA);

@@ -64,7 +64,7 @@ export function describeOlderSchemas(backend: Exclude<Backend, "mysql">): void {
         receivers: [receiver(app.OrderPlaced, "eager", work, { eager: true, ordered: true })],
       });
       await eager.transaction((tx) => fire(tx, app.OrderPlaced({ id: 3, note: "" })));
-      await assert.rejects(deliverPending(eager), /"attempt_history"/);
+      await assert.rejects(deliverPending(eager), MigrationsMissing);
       assert.equal(calls, 0);
 
       await storage.migrate();
