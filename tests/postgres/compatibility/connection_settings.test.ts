@@ -46,7 +46,7 @@ describe("connection settings of a factory", () => {
     const [row] = await outbox.transaction(async (tx) =>
       await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
     );
-    await outbox.storage.wake();
+    await outbox.backendOf(storage).wake();
     return row!.ssl;
   }
 

@@ -73,7 +73,7 @@ describe("connecting to a Postgres server with TLS", () => {
 
   const urlOf = (query: string, authority = "postgres@localhost") =>
     `postgres://${authority}:${server.port}/postgres?${query.replaceAll("$", server.folder)}`;
-  const onVersion4 = (url: string) => postgresStorage(url, { driver: postgresJsVersions["postgres.js 4"] });
+  const onVersion4 = (url: string) => backendOf(postgresStorage(url, { driver: postgresJsVersions["postgres.js 4"] }));
   const command = async (url: string) => backendOf((await openStorage(url)).storage);
 
   /** How the server sees the session, or the error that the command would print. */
