@@ -133,7 +133,7 @@ describe("connecting to a Postgres server with TLS", () => {
       ["", "PGSSLMODE=require", /Cannot use PGSSLMODE/],
       ["sslrootcert=$/ca.crt", "", /Cannot use sslrootcert/],
     ],
-    (url) => postgresStorage(({ max }) => postgres(url, { max })),
+    (url) => backendOf(postgresStorage(({ max }) => postgres(url, { max }))),
   );
 
   it("warns about a client that ignores a setting and cannot be reconfigured", async () => {
