@@ -1,7 +1,7 @@
 // Runs the relay command on idle outboxes that share a pool, scrapes it, and prints the process's peak memory.
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, event, receiver } from "../mod.ts";
 import { relay } from "../relay.ts";
 import { postgresStorage } from "../src/storage/postgres/mod.ts";

@@ -5,7 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { argv } from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, event, fire, receiver } from "../mod.ts";
 import { uuidv7 } from "../src/util/uuid.ts";
 import { BUILT_IN, openOrm, prepareOrms } from "../tests/suite/adapters/fixture.ts";

@@ -13,13 +13,12 @@ const ORMS = "tests/suite/adapters/orms";
 
 /** Every package follows npm's `latest`, except these. */
 const RANGES: Readonly<Record<string, string>> = {
-  // Older major versions that are still supported. Their successors are `postgres4` and `@prisma/orm-postgres`.
-  "postgres": "3",
+  // Older major versions that are still supported. Their successors are `postgres` and `@prisma/orm-postgres`.
+  "postgres3": "npm:postgres@3",
   "prisma": "7",
   "@prisma/client": "7",
   "@prisma/adapter-pg": "7",
   // An alias must name its package.
-  "postgres4": "npm:postgres@latest",
   "ioredis-6.0": "npm:ioredis@6.0.0",
 };
 

@@ -1,5 +1,5 @@
 import { type Channel, connect } from "amqplib";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { rabbitmqSubscription } from "../../src/brokers/rabbitmq/mod.ts";
 import { completesWithin } from "../../src/util/timeout.ts";
 import { processedTableSql, processOnce } from "../contestants/consume_raw.ts";

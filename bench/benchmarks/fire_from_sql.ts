@@ -1,4 +1,4 @@
-import postgres, { type Sql } from "postgres4";
+import postgres, { type Sql } from "postgres";
 import { createOutbox, fire, type Outbox, receiver, runRelay } from "../../mod.ts";
 import { sqlIntake } from "../../src/delivery/sql_intake.ts";
 import { Fired, storageAt } from "../contestants/owed.ts";

@@ -1,5 +1,5 @@
 import { createClient, type Transaction } from "@libsql/client";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { consumer, type ConsumerContext, event, handle, receiveMessage, type Storage } from "../../mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../src/storage/sqlite/mod.ts";

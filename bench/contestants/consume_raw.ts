@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres, { type Sql, type TransactionSql } from "postgres4";
+import postgres, { type Sql, type TransactionSql } from "postgres";
 import { type Job, jobOf } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";
 import { storageAt } from "./owed.ts";

@@ -1,4 +1,4 @@
-import type { TransactionSql } from "postgres4";
+import type { TransactionSql } from "postgres";
 import { consumer, type ConsumerContext, handle, runConsumer, type Subscription } from "../../mod.ts";
 import { checkConsumed, type Consumed, TIMEOUT_MS, writeRow } from "./consumer.ts";
 import { Fired, storageAt } from "./owed.ts";

@@ -1,4 +1,4 @@
-import type { TransactionSql } from "postgres4";
+import type { TransactionSql } from "postgres";
 import { check } from "../harness/benchmark.ts";
 import type { Job } from "../harness/job.ts";
 import { openTables } from "../harness/tables.ts";

@@ -1,5 +1,5 @@
 import { type Client, createClient, type Transaction } from "@libsql/client";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { createOutbox, fire, receiver } from "../../mod.ts";
 import { libsqlStorage, queuedClient } from "../../src/storage/sqlite/mod.ts";
 import { jobOf } from "../harness/job.ts";

@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { uuidv7 } from "../../src/util/uuid.ts";
 import { jobOf } from "../harness/job.ts";
 import { checkFired, type OpenProducer } from "./producer.ts";

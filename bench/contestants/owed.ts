@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres, { type Sql } from "postgres4";
+import postgres, { type Sql } from "postgres";
 import {
   createOutbox,
   type DeliveryContext,

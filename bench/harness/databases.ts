@@ -37,7 +37,7 @@ export async function startDatabase(name: DatabaseName): Promise<AsyncDisposable
 /** Imports only the driver that the URL needs, because memory is measured too. */
 export async function connect(url: string): Promise<Database> {
   if (url.startsWith("postgres:")) {
-    const sql = (await import("postgres4")).default(url, { onnotice: () => {} });
+    const sql = (await import("postgres")).default(url, { onnotice: () => {} });
     return {
       name: "postgres",
       url,

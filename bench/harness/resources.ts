@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { env } from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { type Broker, openBroker } from "../../tests/support/brokers.ts";
 import { temporaryFile } from "../../tests/support/databases.ts";
 import { availablePostgresVersion } from "../../tests/support/postgres_binaries.ts";

@@ -1,4 +1,4 @@
-import postgres from "postgres4";
+import postgres from "postgres";
 import { check } from "./benchmark.ts";
 
 /** A separate connection for creating tables and verifying results. */

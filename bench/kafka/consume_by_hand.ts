@@ -1,5 +1,5 @@
 import type { Consumer } from "@platformatic/kafka";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { COMMIT_EVERY_MS } from "../../src/brokers/kafka/member.ts";
 import { completesWithin } from "../../src/util/timeout.ts";
 import { processedTableSql, processOnce } from "../contestants/consume_raw.ts";

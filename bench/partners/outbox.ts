@@ -3,7 +3,7 @@
  * @module
  */
 import process from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, event, type Outbox, publish, runRelay } from "../../mod.ts";
 import { customerWebhookBroker } from "../../src/brokers/webhook/mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";

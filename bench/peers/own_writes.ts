@@ -1,4 +1,4 @@
-import postgres from "postgres4";
+import postgres from "postgres";
 import type { Job } from "../harness/job.ts";
 import { EFFECT, type Shape } from "./peer.ts";
 

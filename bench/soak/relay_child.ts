@@ -3,7 +3,7 @@
  * @module
  */
 import process from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, event, receiver, runRelay } from "../../mod.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import type { Job } from "../harness/job.ts";

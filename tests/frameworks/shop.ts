@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { run } from "../install/project.ts";
 import { freshDatabase } from "../support/databases.ts";
 import { waitFor } from "../support/wait_for.ts";

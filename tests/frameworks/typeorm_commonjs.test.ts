@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { root, run } from "../install/project.ts";
 import { typeormOnMysql } from "../suite/adapters/guide_programs.ts";
 import { freshDatabase } from "../support/databases.ts";

@@ -1,7 +1,7 @@
 /** Follows the commands in the header of the root Dockerfile. Docker is a stand-in. */
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { placeOrder } from "../../examples/shop/orders.ts";
 import { outbox as shop } from "../../examples/shop/outbox.ts";
 import { createTables } from "../../examples/shop/schema.ts";

@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { roleOf } from "../../src/storage/postgres/roles.ts";
 import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";

@@ -1,5 +1,5 @@
 import { env } from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { openStorage } from "../../src/cli/open_storage.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";

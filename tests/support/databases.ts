@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { env } from "node:process";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { assertValidRows } from "./valid_rows.ts";
 import { HANG_LIMIT_MS } from "./wait_for.ts";
 

@@ -1,5 +1,5 @@
-import postgres from "postgres";
-import postgres4 from "postgres4";
+import postgres from "postgres3";
+import postgres4 from "postgres";
 
 /** The supported postgres.js versions by label. Tests call both through the same API. */
 export const postgresJsVersions = {

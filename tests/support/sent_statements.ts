@@ -4,8 +4,8 @@
  */
 import assert from "node:assert/strict";
 import type { Client, InArgs, InStatement, TransactionMode } from "@libsql/client";
-import postgres3, { type TransactionSql } from "postgres";
-import postgres from "postgres4";
+import postgres3, { type TransactionSql } from "postgres3";
+import postgres from "postgres";
 import { type Backend, backendOf } from "../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../src/storage/postgres/mod.ts";
 import { queueOf } from "../../src/storage/sqlite/connection/queued_client.ts";

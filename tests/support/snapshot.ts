@@ -1,4 +1,4 @@
-import postgres from "postgres";
+import postgres from "postgres3";
 
 /** Holds a transaction open whose snapshot keeps vacuum from removing any row that is deleted from now on. */
 export async function holdSnapshot(url: string): Promise<AsyncDisposable> {

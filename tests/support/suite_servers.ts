@@ -1,6 +1,6 @@
 /** Starts the servers that each suite needs. */
 import { env } from "node:process";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { installBetterSqlite3 } from "./better_sqlite3.ts";
 import { brokerVariables, openBroker } from "./brokers.ts";
 import { installTools } from "../../tools/install.ts";

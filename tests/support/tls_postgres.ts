@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { chownSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { type PostgresServer, startPostgres } from "./postgres_server.ts";
 
 /** A private server that accepts TLS 1.2 and plain TCP. Its certificate names only `localhost`. */

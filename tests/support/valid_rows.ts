@@ -1,4 +1,4 @@
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 
 /** Conditions that make a row invalid, by table. The Postgres tables have no CHECK constraints. */
 const BROKEN = {

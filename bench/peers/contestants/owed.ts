@@ -1,5 +1,5 @@
 import type { Pool, PoolClient } from "pg";
-import type Postgres from "postgres4";
+import type Postgres from "postgres";
 import type * as Owed from "../../../mod.ts";
 import type * as OwedOrm from "../../../src/adapters/mod.ts";
 import type * as OwedPostgres from "../../../src/storage/postgres/mod.ts";
@@ -33,9 +33,9 @@ type Context = Pick<Owed.DeliveryContext, "transaction">;
 const SHARED_POOL_SIZE = 20;
 
 const drivers = {
-  postgres4: async (): Promise<Driver> => postgresJs((await import("postgres4")).default),
+  postgres4: async (): Promise<Driver> => postgresJs((await import("postgres")).default),
   // The two versions agree in the calls that are made here.
-  postgres3: async (): Promise<Driver> => postgresJs((await import("postgres")).default as unknown as typeof Postgres),
+  postgres3: async (): Promise<Driver> => postgresJs((await import("postgres3")).default as unknown as typeof Postgres),
   pg: nodePostgres,
   async drizzle(checkout: URL): Promise<Driver> {
     const { drizzleOn, writeWithDrizzle } = await import("./drizzle.ts");

@@ -1,4 +1,4 @@
-import postgres, { type ReservedSql, type Sql, type TransactionSql } from "postgres4";
+import postgres, { type ReservedSql, type Sql, type TransactionSql } from "postgres";
 import type { Job } from "../../harness/job.ts";
 import { check } from "../../harness/benchmark.ts";
 import { openTables } from "../../harness/tables.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { checkOutbox, createOutbox, type EventDefinition, fire, type Outbox, publish } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";

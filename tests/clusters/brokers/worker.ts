@@ -4,7 +4,7 @@
  * @module
  */
 import process from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { consumer, createOutbox, handle, publish, runConsumer, runRelay } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { eventOf } from "./event.ts";

@@ -12,7 +12,7 @@ export interface DatabaseNode {
 export interface Route {
   /** Names it in failures, and prefixes the tables of the application that uses it. */
   readonly name: string;
-  readonly driver: "postgres" | "postgres4" | "mysql2";
+  readonly driver: "postgres3" | "postgres" | "mysql2";
   readonly url: string;
 }
 

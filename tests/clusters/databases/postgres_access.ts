@@ -1,6 +1,6 @@
 /** How the application and the tests reach a Postgres cluster. An address is `host:port`. */
 import assert from "node:assert/strict";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { readText } from "../../support/source_files.ts";
 import type { Route, Row } from "./cluster.ts";
 
@@ -12,7 +12,7 @@ export function manualRoutes(addresses: readonly string[]): Route[] {
   const [, example] = /^DATABASE_URL='(postgres:.+)'$/m.exec(readText("docs/operations/maintenance.md")) ?? [];
   assert.match(example ?? "", /@db1:5432,db2:5432\//);
   const url = example!.replace("db1:5432,db2:5432", addresses.join());
-  return [{ name: "postgres3", driver: "postgres", url }, { name: "postgres4", driver: "postgres4", url }];
+  return [{ name: "postgres3", driver: "postgres3", url }, { name: "postgres4", driver: "postgres", url }];
 }
 
 /** Creates the role and the database that the manual's URL names. */

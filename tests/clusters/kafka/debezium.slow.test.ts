@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { event, handle, runConsumer, type Subscription } from "../../../mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { writeExample } from "../../support/doc_module.ts";

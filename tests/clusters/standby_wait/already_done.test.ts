@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres";
+import postgres from "postgres3";
 import {
   backfill,
   cancelDeliveries,

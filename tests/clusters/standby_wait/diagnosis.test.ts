@@ -1,8 +1,8 @@
 /** `check` and the log name a missing standby, and nothing that would make an operator end a waiting session. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import postgres from "postgres";
-import postgres4 from "postgres4";
+import postgres from "postgres3";
+import postgres4 from "postgres";
 import { checkOutbox, consumer, createOutbox, fire, handle, type Outbox, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { checkWithNotes } from "../../../src/operations/checks/check.ts";

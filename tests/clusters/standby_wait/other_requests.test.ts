@@ -1,7 +1,7 @@
 /** What else could end a wait for the standby, or suffer from it. */
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { consumer, createOutbox, deliverPending, fire, handle, receiver } from "../../../mod.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { DEADLINE_MS } from "../../../src/storage/connection/deadline.ts";

@@ -1,5 +1,5 @@
 /** A private Postgres server whose synchronous standby a test can take away. */
-import postgres from "postgres";
+import postgres from "postgres3";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { type PostgresServer, startPostgres } from "../../support/postgres_server.ts";
 import { type OpenStorage, postgresSetups, runOn } from "../../support/postgres_setups.ts";

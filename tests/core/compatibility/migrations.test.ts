@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
 import { createPool } from "mysql2/promise";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { libsqlStorage } from "@owed/outbox/libsql";
 import { mysqlStorage } from "@owed/outbox/mysql";
 import { postgresStorage } from "@owed/outbox/postgres";

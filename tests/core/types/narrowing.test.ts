@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { createClient } from "@libsql/client";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { z } from "zod";
 import { anyEvent, event, isPayloadOf, type Json, receiver } from "../../../mod.ts";
 import { drainOutbox } from "../../../src/passes/drain_outbox.ts";

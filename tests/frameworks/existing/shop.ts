@@ -3,7 +3,7 @@
  * @module
  */
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { type Files, writeFiles } from "../application.ts";
 import { afterDiff, applyDiff, blocks, withStorageFor } from "./guide.ts";

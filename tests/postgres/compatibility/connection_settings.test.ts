@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { after, before, describe, it } from "node:test";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { createOutbox } from "../../../mod.ts";
 import { type PostgresClientOptions, postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { relay } from "../../support/cli/command.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { it } from "node:test";
-import postgres, { type Sql } from "postgres4";
+import postgres, { type Sql } from "postgres";
 import { createOutbox, deliverPending, event, fire, pruneEvents, receiver } from "../../../mod.ts";
 import { useTypedParameters, withTypes } from "../../../src/storage/postgres/drivers/postgresjs/typed_parameters.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

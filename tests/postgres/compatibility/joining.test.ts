@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 import type { Pool } from "pg";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { attributed, createOutbox, event, fire, type Outbox, receiver } from "../../../mod.ts";
 import { openLibsqlFile, openLibsqlMemory } from "../../suite/outbox/open_libsql.ts";
 import type { OpenDatabase } from "../../suite/storage/harness.ts";

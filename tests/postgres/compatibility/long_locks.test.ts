@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres4";
+import postgres from "postgres";
 import {
   consumer,
   createOutbox,

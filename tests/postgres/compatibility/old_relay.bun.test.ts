@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import * as current from "@owed/outbox";
 import { openShop } from "../firing/from_sql/shop.ts";
 import { BASELINE } from "../../suite/compatibility/releases.ts";

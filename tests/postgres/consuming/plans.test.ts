@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { consumer, event, handle, receiveMessage } from "../../../mod.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -1,7 +1,7 @@
 /** Runs the scheduling guide's code for moving a reminder. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { createOutbox, type CreateOutboxOptions, deliverPending } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { later } from "../../suite/outbox/given.ts";

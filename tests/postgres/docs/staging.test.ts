@@ -4,7 +4,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import process from "node:process";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { event, receiver } from "../../../mod.ts";
 import { sqlIntake } from "../../../src/delivery/sql_intake.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -1,7 +1,7 @@
 /** Runs the guide's Stripe example, with the SDK's test signatures. Nothing calls Stripe. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import Stripe from "stripe";
 import { fire, type Outbox } from "../../../mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";

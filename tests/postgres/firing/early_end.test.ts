@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Client, Pool } from "pg";
-import type { Sql, TransactionSql } from "postgres";
+import type { Sql, TransactionSql } from "postgres3";
 import { createOutbox, event, fire, joinTransaction, TransactionEndedEarly } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { newBunSql } from "../../support/bun_sql.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { describe } from "node:test";
 import { Pool, type PoolConfig } from "pg";
-import type { Sql, TransactionSql } from "postgres";
+import type { Sql, TransactionSql } from "postgres3";
 import { type DeliveryContext, fire, joinTransaction } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { exactlyOnceCases, holdTransactions } from "../../suite/outbox/delivery/exactly_once.ts";

@@ -1,4 +1,4 @@
-import postgres from "postgres4";
+import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { describeIdleWork } from "../../suite/idle/suite.ts";
 import { freshDatabase } from "../../support/databases.ts";

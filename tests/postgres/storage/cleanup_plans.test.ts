@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, deliverPending, event, fireAll, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { stepsWithWork } from "../../suite/outbox/operations/prune_steps.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres, { type TransactionSql } from "postgres";
+import postgres, { type TransactionSql } from "postgres3";
 import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
 import { postgresUrls } from "../../support/databases.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres, { type TransactionSql } from "postgres";
+import postgres, { type TransactionSql } from "postgres3";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { STATEMENTS_WORTH_A_LOGIN } from "../../../src/storage/postgres/connection/relay_pools.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

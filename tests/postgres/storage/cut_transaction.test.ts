@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
 import { NoAnswer } from "../../../src/storage/connection/deadline.ts";
 import { postgresUrls } from "../../support/databases.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { anEvent, range, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsDrivers } from "../../support/postgresjs.ts";

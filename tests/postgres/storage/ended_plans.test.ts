@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { MAX_GROUPED_ROWS } from "../../../src/operations/summaries/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { adaptPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/adapter.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { tcpProxy } from "../../support/tcp_proxy.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, deliverPending, erase, event, fireAll, pruneEvents, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { postgresUrls } from "../../support/databases.ts";

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { Pool } from "pg";
-import postgres, { type Row, type Sql, type TransactionSql } from "postgres";
+import postgres, { type Row, type Sql, type TransactionSql } from "postgres3";
 import type { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { listen, type ListenTimes } from "../../../src/storage/postgres/connection/listen.ts";
 import { channelOf } from "../../../src/storage/postgres/identifiers.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres, { type Sql } from "postgres4";
+import postgres, { type Sql } from "postgres";
 import { describeGrowth } from "../../suite/storage/postgres_growth.ts";
 import { succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";

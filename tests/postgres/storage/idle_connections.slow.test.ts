@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { assertKeeps, assertShrinks, burst, trickle } from "../../suite/storage/idle_connections.ts";
@@ -21,7 +21,11 @@ async function open(stack: AsyncDisposableStack, setup: Setup) {
 }
 
 for (
-  const name of ["a bare URL", "a factory of postgres.js 3", ..."Bun" in globalThis ? ["a factory of Bun.sql"] : []]
+  const name of [
+    "a URL with postgres.js 3",
+    "a factory of postgres.js 3",
+    ..."Bun" in globalThis ? ["a factory of Bun.sql"] : [],
+  ]
 ) {
   it(`closes a burst's connections under light use, and no transaction fails: ${name}`, async () => {
     await using stack = new AsyncDisposableStack();
@@ -31,7 +35,12 @@ for (
 }
 
 it("closes a burst's connections by the driver's timers, and still listens", async () => {
-  const names = ["a URL with postgres.js 4", "a factory of postgres.js 4", "a factory of pg", "a bare URL"];
+  const names = [
+    "a URL with postgres.js 4",
+    "a factory of postgres.js 4",
+    "a factory of pg",
+    "a URL with postgres.js 3",
+  ];
   await Promise.all(names.map(async (name) => {
     await using stack = new AsyncDisposableStack();
     const { storage, sessions } = await open(stack, postgresSetups[name]!);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool, type PoolClient } from "pg";
-import postgres, { type Sql, type TransactionSql } from "postgres";
-import postgres4, { type TransactionSql as TransactionSql4 } from "postgres4";
+import postgres, { type Sql, type TransactionSql } from "postgres3";
+import postgres4, { type TransactionSql as TransactionSql4 } from "postgres";
 import { createOutbox } from "../../../mod.ts";
 import { postgresStorage, type PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
@@ -42,11 +42,11 @@ it("infers a URL's transaction from its driver, and assumes version 3 without on
   const onVersion3 = postgresStorage(url, { driver: postgres });
   const onVersion4 = postgresStorage(url as string | undefined, { driver: postgres4, schema: "outbox" });
   const outbox = createOutbox({ storage: postgresStorage(url, { driver: postgres4 }), receivers: [] });
-  same<Same<ClientOf<typeof bare | typeof withOptions>, TransactionSql>>();
+  same<Same<ClientOf<typeof bare | typeof withOptions>, TransactionSql4>>();
   same<Same<ClientOf<typeof onVersion3>, TransactionSql>>();
   same<Same<ClientOf<typeof onVersion4 | typeof outbox.storage>, TransactionSql4>>();
-  // @ts-expect-error: a bare URL does not use version 4
-  const _wrong: Storage<TransactionSql4> = postgresStorage(url);
+  // @ts-expect-error: a bare URL uses the installed version, which is 4
+  const _wrong: Storage<TransactionSql> = postgresStorage(url);
   assert.equal(backendOf(onVersion4).address, backendOf(bare).address);
 });
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { WorkFailed } from "../../../src/errors.ts";
 import { aDelivery, anEvent, retryIn, succeeded } from "../../suite/storage/samples.ts";
 import { postgresUrls } from "../../support/databases.ts";

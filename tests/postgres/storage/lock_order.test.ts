@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { NewDelivery } from "../../../src/storage/contract/records.ts";
 import type { Settlement } from "../../../src/storage/contract/settlement.ts";

@@ -1,6 +1,6 @@
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { surviveLock } from "../../suite/failures/locked_tables.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { lockOf } from "../../../src/storage/postgres/identifiers.ts";
 import { migrationsOf, type Step } from "../../../src/storage/postgres/migrations/migrations.ts";

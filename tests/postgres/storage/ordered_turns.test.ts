@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import type { StorageTransaction } from "../../../src/storage/contract/transaction.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool, type PoolClient } from "pg";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, event, fire, joinTransaction, outboxHealth, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { assertJoinsOwnDatabase, type Shard, withoutTimeLimit } from "../../suite/outbox/own_database.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { ClaimRequest } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, range } from "../../suite/storage/samples.ts";

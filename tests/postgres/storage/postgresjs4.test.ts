@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { createOutbox, event, fire, receiver } from "../../../mod.ts";
 import { DatabaseUnreachable, WorkFailed } from "../../../src/errors.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -20,11 +20,11 @@ const POSTGRES_JS = [
 ] as const;
 const DRIVERS = [
   {
-    name: "postgres",
+    name: "postgres3",
     setups: POSTGRES_JS,
     members: [...QUERY_MEMBERS, "resolve", "cancelled", "canceller", "state"],
   },
-  { name: "postgres4", setups: POSTGRES_JS, members: QUERY_MEMBERS },
+  { name: "postgres", setups: POSTGRES_JS, members: QUERY_MEMBERS },
   {
     name: "pg",
     setups: ["a pg pool", "a pg wrapper"],
@@ -54,8 +54,8 @@ describe("the private members of Postgres drivers", () => {
   }
 
   for (
-    const [name, member, warnings] of [["postgres4", "executed", 3], ["postgres", "canceller", 1], [
-      "postgres",
+    const [name, member, warnings] of [["postgres", "executed", 3], ["postgres3", "canceller", 1], [
+      "postgres3",
       "strings",
       3,
     ]] as const
@@ -80,8 +80,8 @@ describe("the private members of Postgres drivers", () => {
     });
   }
 
-  it("check reports that idle connections stay open if postgres4 renamed idle_timeout", async () => {
-    await using driver = await copyOf(["postgres4"], "idle_timeout");
+  it("check reports that idle connections stay open if postgres.js 4 renamed idle_timeout", async () => {
+    await using driver = await copyOf(["postgres"], "idle_timeout");
     assert.match(await lostGuardsOf("a postgres.js factory", driver, db.url), lacking("idle_timeout", "info"));
   });
 

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { describe, it } from "node:test";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { checkOutbox, createOutbox, type Storage } from "../../../mod.ts";
 import { copyOf } from "../../suite/guards/driver_copies.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
@@ -27,7 +27,7 @@ describe("lost guards", () => {
 
   it("are logged once and reported when a changed driver's transaction is joined", async () => {
     await using given = await GivenSchema.migrated(url, "pg");
-    await using copy = await copyOf(["postgres4"], "handler");
+    await using copy = await copyOf(["postgres"], "handler");
     const logs = await recordLogs();
     const sql: Sql = createRequire(import.meta.url)(copy.path).default(url);
     const join = () => sql.begin((tx) => void given.storage.join(tx));

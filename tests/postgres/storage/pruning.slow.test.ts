@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import { createOutbox, pruneEvents } from "../../../mod.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
-import type { Row } from "postgres";
+import type { Row } from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { ALL_EVENTS } from "../../../src/storage/sql/fragments.ts";
 import { type FreshSchema, postgresUrls } from "../../support/databases.ts";

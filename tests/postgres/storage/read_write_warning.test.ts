@@ -6,7 +6,7 @@ import process from "node:process";
 import { describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 import { Pool } from "pg";
-import postgres3 from "postgres";
+import postgres3 from "postgres3";
 import { createOutbox, deliverPending, type Storage } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import {
   checkOutbox,
   createOutbox,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres, { type TransactionSql } from "postgres";
+import postgres, { type TransactionSql } from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { aDelivery, anEvent } from "../../suite/storage/samples.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { createOutbox, event, fire, fireAll, pruneEvents, receiver } from "../../../mod.ts";
 import { type Grants, PRODUCER, RELAY, roleOf } from "../../../src/storage/postgres/roles.ts";
 import { statementsOf } from "../../../src/storage/postgres/statements/statements.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { createOutbox, event, fire } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -1,6 +1,6 @@
 import { after, before, describe } from "node:test";
 import { Pool } from "pg";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { Connections } from "../../../src/storage/postgres/connection/connections.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
@@ -13,7 +13,7 @@ import { waitFor } from "../../support/wait_for.ts";
 
 const { version } = postgresUrls().at(-1)!;
 // A shared postgres.js or Bun.sql client cannot drop its silent connections.
-const SETUPS = ["a bare URL", "a URL with postgres.js 4", "a factory of pg", "a pool of pg"];
+const SETUPS = ["a URL with postgres.js 3", "a URL with postgres.js 4", "a factory of pg", "a pool of pg"];
 if ("Bun" in globalThis) SETUPS.push("a factory of Bun.sql");
 
 /** The database's address for each answered check of a session. */

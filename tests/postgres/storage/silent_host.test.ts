@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { Socket } from "node:net";
 import { it } from "node:test";
-import postgres3 from "postgres";
+import postgres3 from "postgres3";
 import { DatabaseUnreachable } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { Pool, type PoolClient } from "pg";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { createOutbox, deliverPending, event, fire, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";

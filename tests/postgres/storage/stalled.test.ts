@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { createOutbox, type Duration, event, receiver } from "../../../mod.ts";
 import { coreOf } from "../../../src/core.ts";
 import { endStalled } from "../../../src/maintenance/stalled_sessions.ts";

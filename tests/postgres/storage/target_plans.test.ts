@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { Sql } from "postgres";
+import type { Sql } from "postgres3";
 import { literal } from "../../../src/storage/postgres/identifiers.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, type FreshSchema, freshSchema, postgresUrls } from "../../support/databases.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { describe, it } from "node:test";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { anEvent } from "../../suite/storage/samples.ts";
 import { postgresUrls, type TemporaryFile, temporaryFile } from "../../support/databases.ts";

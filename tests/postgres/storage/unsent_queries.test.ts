@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { joinPostgresJs } from "../../../src/storage/postgres/drivers/postgresjs/transaction.ts";
 import { postgresUrlsOfOtherDrivers } from "../../support/databases.ts";
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Pool } from "pg";
-import postgres3, { type TransactionSql } from "postgres";
-import postgres4 from "postgres4";
+import postgres3 from "postgres3";
+import postgres4, { type TransactionSql } from "postgres";
 import { createOutbox, deliverPending, event, fire, receiver, type Storage } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase } from "../../support/databases.ts";
@@ -38,7 +38,7 @@ it("fires and delivers on a URL, and closes its connections", async () => {
 it("opens a URL with the given driver, and with the installed one by default", async () => {
   await using database = await freshDatabase();
   // Only version 4 has `batch`.
-  for (const [driver, isVersion4] of [[undefined, false], [postgres3, false], [postgres4, true]] as const) {
+  for (const [driver, isVersion4] of [[undefined, true], [postgres3, false], [postgres4, true]] as const) {
     const storage = postgresStorage(database.url, driver && { driver: driver as typeof postgres4 });
     const seen: boolean[] = [];
     const see = receiver(Placed, "see", async (_order, ctx) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { before, describe, it } from "node:test";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import type { PruneRule } from "../../../src/storage/sql/dialect.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import type { Fence, Settlement } from "../../../src/storage/contract/settlement.ts";

@@ -5,7 +5,7 @@ import { libsqlStorage } from "@owed/outbox/libsql";
 import { deliverPending, event, fire, RetryAfter, type Storage, withTransactionType } from "@owed/outbox";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { assertFired, ManualClock, testOutbox } from "@owed/outbox/testing";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { freshSchema, postgresUrls } from "../../support/databases.ts";
 
 const Placed = event<{ id: number; coupon?: string | undefined }>("orders.placed");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { isDriverCrash } from "../../../src/cli/crashes.ts";
 import { postgresUrls } from "../../support/databases.ts";
 import { postgresJsVersions } from "../../support/postgresjs.ts";

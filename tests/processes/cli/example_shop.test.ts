@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { describe, it } from "node:test";
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { exampleShopCases } from "../../suite/example_shop.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { places, shop } from "../../support/cli/shop.ts";

@@ -4,7 +4,7 @@ import { connect, createServer } from "node:net";
 import process from "node:process";
 import { after, before, describe, it } from "node:test";
 import { Pool } from "pg";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import { withConnectionAdvice } from "../../../src/cli/connection_advice.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

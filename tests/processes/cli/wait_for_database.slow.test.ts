@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { probe, startWaiting, waitForDatabaseTests } from "../../suite/wait_for_database.ts";
 import { app, relay } from "../../support/cli/command.ts";
 import { freshDatabase, postgresUrls, temporaryFile } from "../../support/databases.ts";

@@ -21,7 +21,7 @@ async function libsql() {
 }
 
 async function postgres() {
-  const { default: connect } = await import("postgres4");
+  const { default: connect } = await import("postgres");
   const sql = connect(url, { max: 2 });
   return { storage: postgresStorage(sql), close: () => sql.end() };
 }

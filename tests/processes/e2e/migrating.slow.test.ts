@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { describe, it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { postgresUrls, temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { fire, outboxHealth } from "../../../mod.ts";
 import { availablePostgresVersion } from "../../support/postgres_binaries.ts";
 import { startPostgres } from "../../support/postgres_server.ts";

@@ -1,6 +1,6 @@
 // Each receiver writes its outbox's name in the delivery's transaction, so a lost, repeated or misplaced one shows.
 import process from "node:process";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import { createOutbox, event, type Outbox, receiver } from "../../../mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 

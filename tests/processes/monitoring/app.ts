@@ -1,6 +1,6 @@
 // One order gives every metric a series.
 import process from "node:process";
-import postgres from "postgres4";
+import postgres from "postgres";
 import {
   consumer,
   createOutbox,

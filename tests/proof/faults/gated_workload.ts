@@ -1,5 +1,5 @@
 import { createClient } from "@libsql/client";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts";
 import type { Backend } from "../../../src/storage/contract/backend.ts";
 import { applicationStorage } from "../../support/application_storage.ts";

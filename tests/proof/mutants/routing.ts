@@ -35,7 +35,7 @@ export const routingMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/prune/prune_policy.ts", SUITE, [
     [
       "a prune keeps an unrouted event that a relay has declared",
-      "awaitedEvents: awaitedEvents(core, declarations, profiles)",
+      "awaitedEvents: awaitedEvents(core.registry, declarations, profiles)",
       "awaitedEvents: []",
       "expires with its retention",
     ],

@@ -1,7 +1,7 @@
 /** The private databases of a rehearsal, and what their administrators do to them. */
 import type { Socket } from "node:net";
 import { createConnection, createPool } from "mysql2/promise";
-import postgres from "postgres4";
+import postgres from "postgres";
 import type { Storage } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import postgres, { type Sql } from "postgres";
+import postgres, { type Sql } from "postgres3";
 import type { TlsPostgres } from "../../support/tls_postgres.ts";
 
 /** A new database, with a login that the server refuses unless the client presents its certificate over TLS. */

@@ -1,6 +1,6 @@
 import { createClient } from "@libsql/client";
 import type { PGlite } from "@electric-sql/pglite";
-import postgres from "postgres";
+import postgres from "postgres3";
 import type { PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { freshDatabase, temporaryFile } from "../../support/databases.ts";
 import { freshMysqlDatabase } from "../../support/mysql.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { cpSync, globSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 import { createClient } from "@libsql/client";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { libsqlStorage } from "../../../src/storage/sqlite/mod.ts";
 import { freshDatabase, postgresUrls, temporaryFile } from "../../support/databases.ts";

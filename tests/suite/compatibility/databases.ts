@@ -1,6 +1,6 @@
 import { createClient } from "@libsql/client";
 import { createConnection, createPool } from "mysql2/promise";
-import postgres from "postgres";
+import postgres from "postgres3";
 import type { Storage } from "@owed/outbox";
 import { libsqlStorage, queuedClient } from "@owed/outbox/libsql";
 import { mysqlStorage } from "@owed/outbox/mysql";

@@ -1,6 +1,6 @@
 /** Runs transactions on postgres.js without setting up logging, and prints their outcomes. */
 import process from "node:process";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { outbox } from "./app.ts";
 
 for (const text of ["select 1", "select 1 / 0", "select 2"]) {

@@ -1,7 +1,7 @@
 import { createClient, type Transaction } from "@libsql/client";
 import { createPool, type PoolConnection } from "mysql2/promise";
 import pg from "pg";
-import postgres, { type TransactionSql } from "postgres4";
+import postgres, { type TransactionSql } from "postgres";
 import type { Storage } from "../../../mod.ts";
 import { mysqlStorage } from "../../../src/storage/mysql/mod.ts";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";

@@ -1,12 +1,12 @@
 import type { PostgresUrl } from "../../support/databases.ts";
 import type { StorageHarness } from "./harness.ts";
-import { bareUrl, bunSql, type Driver, openPostgres, pg, postgresJs, urlWithDriver } from "./open_postgres.ts";
+import { bunSql, type Driver, openPostgres, pg, postgresJs, urlWithDriver } from "./open_postgres.ts";
 
 /** Driver configurations by label. */
 const DRIVERS = {
   "postgres.js 4, prepared, by URL": (url: string) => urlWithDriver(url, { max: 8 }),
   "postgres.js 4, unprepared": (url: string) => postgresJs(url, { max: 8, prepare: false, isShared: true }),
-  "postgres.js 3, prepared, by bare URL": (url: string) => bareUrl(url, { max: 8 }),
+  "postgres.js 3, prepared, by URL": (url: string) => urlWithDriver(url, { max: 8, version: "postgres.js 3" }),
   "postgres.js 3, unprepared": (url: string) =>
     postgresJs(url, { max: 8, prepare: false, isShared: true, version: "postgres.js 3" }),
   pg,

@@ -1,5 +1,5 @@
 import { Pool, type PoolClient, type PoolConfig } from "pg";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { type Backend, backendOf } from "../../../src/storage/contract/backend.ts";
 import { type BunSql, newBunSql } from "../../support/bun_sql.ts";
@@ -65,20 +65,15 @@ export function postgresJs(
   };
 }
 
-/** postgres.js 4 as the guides teach it: the storage gets a URL and the user's driver. */
-export function urlWithDriver(url: string, { max = 4, prepare = true } = {}): Driver {
-  const options = { driver: postgresJsVersions["postgres.js 4"], ...(prepare ? {} : { prepare }) };
+/** postgres.js as the guides teach it: the storage gets a URL and the user's driver. */
+export function urlWithDriver(
+  url: string,
+  { max = 4, prepare = true, version = "postgres.js 4" as PostgresJsVersion } = {},
+): Driver {
+  const options = { driver: postgresJsVersions[version], ...(prepare ? {} : { prepare }) };
   return {
-    ...postgresJs(url, { max, prepare }),
+    ...postgresJs(url, { max, prepare, version }),
     storage: (schema) => backendOf(postgresStorage(url, { ...options, schema })),
-  };
-}
-
-/** A URL without a driver, which the storage opens with its own postgres.js 3. The user has that version too. */
-export function bareUrl(url: string, { max = 4 } = {}): Driver {
-  return {
-    ...postgresJs(url, { max, version: "postgres.js 3" }),
-    storage: (schema) => backendOf(postgresStorage(url, { schema })),
   };
 }
 

@@ -52,7 +52,7 @@ async function openStorage(): Promise<Storage> {
     const { createPool } = await import("mysql2/promise");
     return mysqlStorage((options) => createPool({ uri: route.url, ...options }), { prefix: tablePrefix });
   }
-  const { default: driver } = route.driver === "postgres" ? await import("postgres") : await import("postgres4");
+  const { default: driver } = route.driver === "postgres3" ? await import("postgres3") : await import("postgres");
   return postgresStorage(route.url, { driver: driver as never, schema: route.name });
 }
 

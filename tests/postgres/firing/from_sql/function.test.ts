@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { PGlite } from "@electric-sql/pglite";
-import postgres from "postgres";
+import postgres from "postgres3";
 import { createOutbox, deliverPending, DuplicateEvent, event, fire, receiver } from "../../../../mod.ts";
 import { sqlIntake } from "../../../../src/delivery/sql_intake.ts";
 import { quoted } from "../../../../src/storage/postgres/identifiers.ts";

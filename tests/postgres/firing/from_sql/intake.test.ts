@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import type { TransactionSql } from "postgres";
+import type { TransactionSql } from "postgres3";
 import { z } from "zod";
 import {
   anyEvent,

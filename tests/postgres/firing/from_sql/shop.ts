@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import postgres from "postgres4";
+import postgres from "postgres";
 import { createOutbox, type CreateOutboxOptions, type Receiver } from "../../../../mod.ts";
 import { sqlIntake } from "../../../../src/delivery/sql_intake.ts";
 import { postgresStorage } from "../../../../src/storage/postgres/mod.ts";
