@@ -83,7 +83,7 @@ export const standbyMutants: readonly Mutant[] = [
     ["Standby: DuplicateEvent waits after a rollback", "else this.duplicateOn = server;", "", "a savepoint's"],
     [
       "Standby: DuplicateEvent waits in a join",
-      "await confirmBesideJoined(this.core, server)",
+      "await confirmBesideJoined(this.core.storage, server)",
       "void 0",
       "may only fire",
     ],
