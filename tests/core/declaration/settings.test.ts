@@ -86,6 +86,7 @@ describe("settings", () => {
       maxRetryAfterMs: 86_400_000,
       orphanAfterMs: 900_000,
       retentionMs: 7_776_000_000,
+      isRetentionSet: false,
       keepSettled: true,
       prune: true,
       pruneEveryMs: 60_000,

@@ -68,7 +68,10 @@ describe("docs/reference/configuration.md", () => {
     const fields = rows(section(page, "Settings")).filter(([, value]) => value!.startsWith("`"))
       .map(([name, value]) => `${name}: ${value}`.replaceAll("`", "").replace(/(\w+):/g, '"$1":'));
     assert.ok(fields.length > 0);
-    assert.deepEqual(resolveSettings(JSON.parse(`{${fields.join()}}`)), resolveSettings({}));
+    assert.deepEqual(resolveSettings(JSON.parse(`{${fields.join()}}`)), {
+      ...resolveSettings({}),
+      isRetentionSet: true,
+    });
   });
 
   it("lists every OWED_ variable of the command line", () => {

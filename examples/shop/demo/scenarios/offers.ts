@@ -1,4 +1,4 @@
-import { type Outbox } from "@owed/outbox";
+import type { Outbox } from "@owed/outbox";
 import { drainOutbox } from "@owed/outbox/testing";
 import { extendOffer } from "../../offers.ts";
 import { check, step } from "../../../checks.ts";
