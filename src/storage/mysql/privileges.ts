@@ -19,12 +19,12 @@ const NEEDED: MysqlGrants = [
   ["deliveries", ["select", "update", "delete"]],
   ["cancellations", ["select"]],
   ["receivers", ["select", "insert", "update", "delete"]],
+  ["declarations", ["select"]],
   ["pauses", ["select"]],
   ["receiver_successes", ["select", "insert", "update"]],
 ];
 
 const NEEDED_TO_PRUNE: MysqlGrants = [
-  ["declarations", ["select"]],
   ["events", ["update", "delete"]],
   ["cancellations", ["delete"]],
   ["dedupe_keys", ["select", "delete"]],

@@ -18,13 +18,13 @@ const NEEDED: Grants = [
   ["cancellations", ["select"]],
   ["history", ["select", "insert", "delete"]],
   ["receivers", ["select", "insert", "update", "delete"]],
+  ["declarations", ["select"]],
   ["pauses", ["select"]],
   ["receiver_successes", ["select", "insert", "update"]],
 ];
 
 const NEEDED_TO_PRUNE: Grants = [
   ["events", ["update", "delete"]],
-  ["declarations", ["select"]],
   ["cancellations", ["delete"]],
 ];
 

@@ -192,6 +192,13 @@ describe("missing privileges, MySQL", () => {
     assert.deepEqual(await backendOf(login.storage).missingPrivileges(EVERYTHING), []);
   });
 
+  it("include select on declarations when pruning is off", async () => {
+    await using login = await loginAs("relay");
+    await login.database.query(`revoke select on ${login.prefix}declarations from ${login.role}`);
+    const missing = await backendOf(login.storage).missingPrivileges({ prunes: false, ordered: false });
+    assert.deepEqual(missing.map(({ what }) => what), [`select ${login.prefix}declarations`]);
+  });
+
   it("are all that a relay needs to deliver and prune", async () => {
     await using login = await loginAs(
       "relay",

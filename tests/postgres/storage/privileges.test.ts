@@ -262,6 +262,21 @@ for (const { version, url } of postgresUrls()) {
       );
     });
 
+    it("check names a missing select on declarations when pruning is off", async () => {
+      await using given = await Given.migrated(url);
+      await given.granted(needed);
+      await given.say(`revoke select on ${given.schema}.declarations from ${given.role}`);
+      await using pruning = given.asRole();
+      await using outbox = createOutbox({
+        storage: pruning.storage,
+        receivers: [receiver(Placed, "note", () => {})],
+        settings: { prune: false },
+      });
+      assert.deepEqual((await checkOutbox(outbox)).map(({ what }) => what), [
+        "this process may not select declarations, which a relay needs",
+      ]);
+    });
+
     it("the documented privileges suffice for firing", async () => {
       await using given = await Given.migrated(url);
       await given.granted({
