@@ -20,6 +20,8 @@ import type { Backend } from "../../storage/contract/backend.ts";
 
 const log = logger(["relay"]);
 
+const INSUFFICIENT_PRIVILEGE = "42501";
+
 const OPTIONS = ["olderThan", "now", "batchRows", "limit", "dryRun", "signal", "onProgress"];
 const MAX_BATCH_EVENTS = 500;
 /** A batch size at which every delivery of an event is counted. */
@@ -311,9 +313,11 @@ async function pruneTargets(
     let hasMore = await plan.shouldRun("pruneTargets");
     while (hasMore && !signal?.aborted) hasMore = await storage.queries(pruneQueries).pruneTargets(now) > 0;
   } catch (error) {
-    log.warn(
-      "could not prune the limits and pauses of targets ({error})",
-      { error: errorType(error) },
-    );
+    const what = "could not prune the limits and pauses of targets";
+    if (!hasSqlState(error, INSUFFICIENT_PRIVILEGE)) return log.warn(`${what} ({error})`, { error: errorType(error) });
+    // On Postgres, `check` does not ask for these privileges, so a role may lack them for good.
+    warnOnce(storage, "cannot prune targets", null, () => {
+      log.warn(`${what}; grant select and delete on the tables receiver_limits and pauses`);
+    });
   }
 }

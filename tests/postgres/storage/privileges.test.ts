@@ -9,6 +9,7 @@ import {
   fire,
   type Outbox,
   pause,
+  pruneEvents,
   receiver,
   resume,
 } from "../../../mod.ts";
@@ -274,6 +275,23 @@ for (const { version, url } of postgresUrls()) {
       });
       assert.deepEqual((await checkOutbox(outbox)).map(({ what }) => what), [
         "this process may not select declarations, which a relay needs",
+      ]);
+    });
+
+    it("a role that may not prune the rows of targets prunes events, and is told once what to grant", async () => {
+      await using given = await Given.migrated(url);
+      await given.granted(needed);
+      const logs = await recordLogs();
+      await using owner = given.asOwner();
+      await using outbox = given.asRole();
+      for (const n of [1, 2]) {
+        await owner.transaction((tx) => fire(tx, Placed({ n })));
+        await deliverPending(owner);
+        assert.equal((await pruneEvents(outbox)).events, 1);
+      }
+      assert.deepEqual(logs.lines("warning").filter((line) => line.includes("targets")), [
+        "could not prune the limits and pauses of targets; grant select and delete on the tables receiver_limits and " +
+        "pauses",
       ]);
     });
 
