@@ -141,11 +141,6 @@ export function mysqlDialect(tables: MysqlTables): Dialect {
       escapedSql`${events} ${raw(alias)} force index (causation) where ${raw(alias)}.causation_id = ${id}`,
     owed,
     phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
-    failures: (receiverKey) =>
-      escapedSql`${deliveries} delivery force index (queue)
-        where delivery.phase in ('owed', 'dead', 'orphaned')
-          and ${isOfReceiver("delivery", receiverKey)}
-          and delivery.status <> 'pending'`,
     blocking: escapedSql`${deliveries} delivery force index (ordered) where delivery.order_phase = 'blocking'`,
     owedToTarget: (receiverKey, digest) =>
       escapedSql`${deliveries} delivery force index (target) where ${isOwedToTarget("delivery", receiverKey, digest)}`,

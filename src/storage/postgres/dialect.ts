@@ -42,11 +42,8 @@ export function postgresDialect(owed: string): Dialect {
     where true`;
   }
 
-  /**
-   * Reads a partial index for one receiver at a time, so that the plan does not depend on statistics. `select` also
-   * gets the alias of the current receiver, whose only column is `receiver_key`.
-   */
-  function perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql, receiver: string) => Sql): Sql {
+  /** Reads a partial index for one receiver at a time, so that the plan does not depend on statistics. */
+  function perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql {
     const indexPredicate = phases === "owed" ? "completed_at is null" : "completed_at is not null";
     const source = sql`${deliveries} delivery
       where delivery.receiver_key = receiver.receiver_key
@@ -58,7 +55,7 @@ export function postgresDialect(owed: string): Dialect {
         with recursive ${raw(receiversWith(owed, "receiver_keys", indexPredicate))}
         select * from receiver_keys ${raw(LOW_ROW_ESTIMATE)}
       ) receiver
-      cross join lateral (${select(source, "receiver")} offset 0) of_receiver`;
+      cross join lateral (${select(source)} offset 0) of_receiver`;
   }
 
   /**
@@ -181,21 +178,6 @@ export function postgresDialect(owed: string): Dialect {
     causedEvents: (id, alias = "event") => sql`${events} ${raw(alias)} where ${raw(alias)}.causation_id = ${id}`,
     owed: sql`${deliveries} delivery where delivery.completed_at is null`,
     phaseEntries: (phase, receiverKeys) => sourceOnPath({ by: "phase", phases: [phase], receiverKeys }),
-    failures(receiverKey) {
-      const selectFailures = (source: Sql, receiver: string): Sql =>
-        sql`
-          select delivery.id, delivery.event_id, delivery.receiver_key, delivery.target, delivery.status,
-            delivery.available_at, delivery.completed_at, delivery.last_error
-          from ${source}
-            and delivery.status in ('failed', 'dead', 'orphaned')
-            and ${isOfReceiver(receiver, receiverKey)}`;
-      return sql`(
-        ${perReceiver("owed", selectFailures)}
-        union all
-        ${perReceiver("deadOrOrphaned", selectFailures)}
-      ) delivery
-      where true`;
-    },
     blocking: sql`${deliveries} delivery
       where delivery.order_key is not null and delivery.status = 'dead' and delivery.passed_at is null`,
     // Only the target indexes have this collation, so the planner cannot choose to read the receiver's whole queue.

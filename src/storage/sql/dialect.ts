@@ -3,7 +3,7 @@
  * reached through an index. Each backend's `dialect.ts` implements this.
  */
 import type { EndedStatus } from "../contract/states.ts";
-import type { List, Now, Optional } from "./backend_queries/query.ts";
+import type { List, Now } from "./backend_queries/query.ts";
 import type { Scalar, Sql } from "./template.ts";
 import type { Instant } from "../../util/instant.ts";
 
@@ -192,8 +192,6 @@ interface RowSources {
    * include other phases and receivers.
    */
   phaseEntries(phase: Phase, receiverKeys: List | undefined): Sql;
-  /** Each failed, dead or orphaned `delivery` of one receiver, or of all. Postgres provides only some columns. */
-  failures(receiverKey: Optional<string>): Sql;
   /** Each dead `delivery` with an ordering key that no operator has unblocked. */
   readonly blocking: Sql;
   /** Each owed `delivery` of one fan-out target, which is given by its digest in hexadecimal. */

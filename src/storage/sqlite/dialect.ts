@@ -180,16 +180,6 @@ export function sqliteDialect(names: Names): Dialect {
     causedEvents: (id, alias = "event") => sql`${events} ${raw(alias)} where ${raw(alias)}.causation_id = ${id}`,
     owed,
     phaseEntries,
-    // Listing the receivers lets SQLite seek each one's dead and orphaned rows, and skip its cancelled ones.
-    failures(receiverKey) {
-      const keys = sql`
-        with recursive ${raw(receiversWith(tables, "active_receivers", ["owed", "ended"]))}
-        select receiver.receiver_key
-        from active_receivers receiver
-        where ${when(receiverKey, (key) => sql`receiver.receiver_key = ${key}`)}`;
-      return sql`${inIdOrder([owed, deadOrOrphaned], sql`delivery.receiver_key in (${keys})`)}
-        and delivery.status <> 'pending'`;
-    },
     blocking: sql`${deliveries} delivery indexed by ${raw(tables.blockingIndex)}
       where delivery.status = 'dead' and delivery.order_key is not null and delivery.passed_at is null`,
     owedToTarget: (receiverKey, digest) =>
