@@ -201,7 +201,6 @@ export const mysqlOperationMutants: readonly Mutant[] = [
     ["MySQL: a key's first rank is rechecked", "await lockRank() === rank", "true", "the first two ranks"],
   ]),
   ...mutantsOf("src/storage/mysql/statements/messages.ts", RACES, [
-    ["MySQL: a reconciliation locks its rows", "${where}\n          for update", "${where}", "a reconciliation and"],
     [
       "MySQL: dead messages are locked",
       "(${integers(ids)})\n      for update",

@@ -140,5 +140,11 @@ export const operatorWriteMutants: readonly Mutant[] = [
       "",
       "two unblockings",
     ],
+    [
+      "MySQL: a reconciliation locks its rows",
+      'for update of ${row} ${raw(ifLocked === "skip" ? "skip locked" : "")}',
+      "",
+      "a reconciliation and",
+    ],
   ]),
 ];

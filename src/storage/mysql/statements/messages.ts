@@ -6,10 +6,10 @@ import type { List, Now } from "../../sql/backend_queries/query.ts";
 import type { MysqlTables } from "../identifiers.ts";
 import { select } from "../select.ts";
 import type { MysqlQueries, MysqlSession } from "../session.ts";
-import { clock, escapedSql, integers, micros, type SqlText } from "../escaped_sql.ts";
+import { clock, escapedSql, integers, micros } from "../escaped_sql.ts";
 import { findIds, lockFirst } from "./fragments/index_search.ts";
 import { hasNoLiveLease } from "./fragments/leases.ts";
-import { deleteIds, idsOf, updateRows } from "./fragments/rows.ts";
+import { deleteIds, idsOf, lockRows, updateRows } from "./fragments/rows.ts";
 
 /** A row of `dead_messages`. */
 interface DeadMessage {
@@ -23,26 +23,6 @@ interface DeadMessage {
 /** Implements `InboxUpkeepQueries`. */
 export function messageStatements(tables: MysqlTables): MysqlQueries<InboxUpkeepQueries> {
   const { inbox, deadMessages, consumersSeen } = tables;
-
-  /** Locks the listed rows that are owed and meet the condition, changes them, and returns them. */
-  function updateOwed(
-    session: MysqlSession,
-    { ids, where, set }: { readonly ids: List; readonly where: SqlText; readonly set: SqlText },
-  ): Promise<{ id: string }[]> {
-    return session.atomically(async (tx) => {
-      const locked = await select(tx, {
-        sql: (columns) =>
-          escapedSql`
-          select ${columns}
-          from ${inbox} message force index (primary)
-          where message.id in (${integers(ids)}) and message.phase = 'owed' and ${where}
-          for update`,
-        columns: { id: text("message.id") },
-      });
-      await updateRows(tx, { table: inbox, alias: "message", ids: idsOf(locked), set });
-      return locked;
-    });
-  }
 
   return {
     /**
@@ -70,10 +50,19 @@ export function messageStatements(tables: MysqlTables): MysqlQueries<InboxUpkeep
 
     /** Changes a message's due time, if it still has the one that the caller read. */
     rescheduleMessage: (session, { id, availableAt, dueAt, now }) =>
-      updateOwed(session, {
-        ids: [id],
-        where: escapedSql`message.available_at = ${availableAt} and ${hasNoLiveLease("message", clock(now))}`,
-        set: escapedSql`message.available_at = ${dueAt ?? clock(now)}`,
+      session.atomically(async (tx) => {
+        const messages = { table: inbox, alias: "message" };
+        const where = escapedSql`message.phase = 'owed'
+          and message.available_at = ${availableAt}
+          and ${hasNoLiveLease("message", clock(now))}`;
+        const locked = await lockRows(
+          tx,
+          { ...messages, ids: [id], where, columns: { id: text("message.id") } },
+          "wait",
+        );
+        const set = escapedSql`message.available_at = ${dueAt ?? clock(now)}`;
+        await updateRows(tx, { ...messages, ids: idsOf(locked), set });
+        return locked;
       }),
 
     /** Deletes dead messages. Their inbox rows stay for a deduplication window from now. */
