@@ -50,8 +50,7 @@ export function breakerQueries(runner: Runner) {
   return {
     /**
      * Lists the ids of a few due deliveries: untried ones first, and then the newest first. It reads only the last
-     * 1,000
-     * due rows of the queue, and omits those that wait for their ordering key. They may be claimed already.
+     * 1,000 due rows of the queue, and omits those that wait for their ordering key. They may be claimed already.
      */
     async newestDue(destination: Destination, now?: Instant, within?: StorageTransaction): Promise<string[]> {
       const { source, availableAt } = queueOf(destination);

@@ -58,8 +58,7 @@ export function unroutedQueries(runner: Runner) {
 
     /**
      * Whether any of these deliveries has succeeded, although the transaction's snapshot shows it as owed. Postgres
-     * throws
-     * its serialization failure instead. Takes shared locks, without waiting.
+     * throws its serialization failure instead. Takes shared locks, without waiting.
      */
     async isRoutedUnseen(ids: readonly string[], within: StorageTransaction): Promise<boolean> {
       if (db.latestDeliveries === undefined) return false;

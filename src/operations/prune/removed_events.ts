@@ -119,7 +119,8 @@ export class RemovedEventSweeper {
   }
 
   /**
-   * The queries for stranded rows, unless row-level security may hide events: a hidden event would be taken for a deleted one.
+   * The queries for stranded rows, unless row-level security may hide events: a hidden event would be taken for a
+   * deleted one.
    */
   async #ifSeesAllEvents(): Promise<ReturnType<typeof strandedQueries> | undefined> {
     const { storage } = this.#core;

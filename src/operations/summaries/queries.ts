@@ -169,8 +169,7 @@ export function summaryQueries(runner: Runner) {
 
     /**
      * Counts the failed, dead and orphaned rows of one receiver, or of all, by error. With `size`, it counts only that
-     * many
-     * of the newest failed rows, and as many of the others.
+     * many of the newest failed rows, and as many of the others.
      */
     async deliveryErrors(receiverKey: string | null, size: number = NO_LIMIT): Promise<ErrorCounts[]> {
       const receiver = db.bytewise("delivery.receiver_key");
@@ -256,8 +255,7 @@ export function summaryQueries(runner: Runner) {
 
     /**
      * Reads the end of the receiver's queue, and the attempt history of only one delivery for each destination: the
-     * newest
-     * that has failed without using any attempt, or else the newest that has failed.
+     * newest that has failed without using any attempt, or else the newest that has failed.
      */
     async deferringDestinations(
       receiverKey: string,

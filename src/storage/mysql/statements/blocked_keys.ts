@@ -1,7 +1,7 @@
 /**
- * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of
- * its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`. Until then its
- * generated column `order_phase` is `blocking`, and `queue_key` is the indexed copy of its `order_key`.
+ * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of its key
+ * until it is owed again, or an operator lets them pass it, which sets its `passed_at`. Until then its generated column
+ * `order_phase` is `blocking`, and `queue_key` is the indexed copy of its `order_key`.
  *
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */

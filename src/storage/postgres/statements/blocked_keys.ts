@@ -1,6 +1,6 @@
 /**
- * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the
- * later deliveries of its key until it is owed again, or an operator lets them pass it, which sets its `passed_at`.
+ * Counts the blocked ordering keys. With `onDead: "block"`, a dead delivery holds back the later deliveries of its key
+ * until it is owed again, or an operator lets them pass it, which sets its `passed_at`.
  *
  * A row's `order_key` is its event's key. If the receiver fans out, `#` and the target's digest in hexadecimal follow.
  */

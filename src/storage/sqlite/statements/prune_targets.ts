@@ -9,7 +9,8 @@ import { statement } from "./statement.ts";
 import type { Tables } from "./tables.ts";
 
 /**
- * Builds the statements of `LockingWrites.pruneTargets`. They run under the write lock, and return a row for each deletion.
+ * Builds the statements of `LockingWrites.pruneTargets`. They run under the write lock, and return a row for each
+ * deletion.
  */
 export function pruneTargetStatements(tables: Tables) {
   const { deliveries, limits, pauses, targetIndex } = tables;
