@@ -6,6 +6,7 @@ const POSTGRES_SUITE = "tests/postgres/storage/pg_conformance.test.ts";
 const POSTGRES_OUTBOX = "tests/postgres/outbox/postgresjs.test.ts";
 const EVENT_LOCKS = "tests/postgres/storage/event_locks.test.ts";
 const MYSQL_RACES = "tests/mysql/proof/races.slow.test.ts";
+const PARTLY_PRUNED = "a partly deleted event cannot be replayed";
 const RESCHEDULED = "rescheduled after it was read";
 
 /** The conditions of operator writes, which all databases share, and the locks and rechecks that each one adds. */
@@ -101,7 +102,17 @@ export const operatorWriteMutants: readonly Mutant[] = [
     ["only orphans are reopened", "delivery.status = 'orphaned'", "true", "states"],
     ["reopening orphans locks their events", "locksEvents: true,", "", "orphan is being reopened", EVENT_LOCKS],
   ]),
+  ...mutantsOf("src/storage/sqlite/statements/update.ts", SQLITE_SUITE, [
+    ["SQLite: a requeue skips a partly pruned event", ' and ${isIntact("event")}', "", PARTLY_PRUNED],
+  ]),
   ...mutantsOf("src/storage/postgres/statements/update.ts", EVENT_LOCKS, [
+    [
+      "Postgres: a requeue skips a partly pruned event",
+      'and ${raw(isIntact("event"))}',
+      "",
+      PARTLY_PRUNED,
+      POSTGRES_SUITE,
+    ],
     ["Postgres: an update locks its events", "for no key update`", "`", "is being requeued"],
     [
       "Postgres: an update can skip locked rows",
