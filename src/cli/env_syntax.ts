@@ -1,8 +1,9 @@
 /**
- * Reads environment files with the runtime's parser, and expands their references.
+ * Parses environment files. `parseEnv` of `node:util` differs between runtimes, and silently changes what it cannot
+ * read: it cuts a value off at a quote, and lets an unclosed quote swallow later lines. Either can select another
+ * database.
  * @module
  */
-import { parseEnv } from "node:util";
 
 /** A variable's value as written, without its quotes. */
 export interface Assignment {
@@ -15,32 +16,34 @@ export interface Assignment {
 export interface EnvFile {
   /** The last assignment to each name. */
   readonly assignments: ReadonlyMap<string, Assignment>;
-  /** The numbers of the lines that the parser skipped, other than comments and blank lines. */
+  /** The numbers of the lines that are not assignments, comments or blank. */
   readonly malformedLines: readonly number[];
 }
 
+const SPACE = /[^\S\n]/.source;
+const NAME = `(?:export${SPACE}+)?(?<name>[\\w.-]+)`;
+// Only quoted values may span lines or contain "#".
+const VALUE = /"(?<double>(?:\\"|[^"])*)"|'(?<single>[^']*)'|`(?<backtick>[^`]*)`|(?<bare>[^\s"'`#][^#\n]*)/.source;
+const LINE = new RegExp(
+  `${SPACE}*(?:${NAME}${SPACE}*=${SPACE}*(?:(?:${VALUE})${SPACE}*)?)?(?:#[^\\n]*)?\\n|(?<malformed>[^\\n]*\\n)`,
+  "g",
+);
+
 /** Reads lines of the form `NAME=value`, with comments, quotes, `export` and any line ending. */
-export function parseEnvFile(saved: string): EnvFile {
-  // Without the trimming, Node and Deno take the next line as the value of `NAME= `.
-  const lines = saved.split(/\r*\n|\r/).map((line) => line.trimEnd());
-  const text = lines.join("\n");
+export function parseEnvFile(text: string): EnvFile {
   const assignments = new Map<string, Assignment>();
-  for (const [name, value = ""] of Object.entries(parseEnv(text))) {
-    const isWrittenAs = (written: string): boolean =>
-      new RegExp(`(^|\\s)${RegExp.escape(name)}\\s*=\\s*${RegExp.escape(written)}`).test(text);
-    const hasOpenQuote = /^["'`]/.test(value) && isWrittenAs(value);
-    if (/^[\w.-]+$/.test(name) && !hasOpenQuote) assignments.set(name, { value, isLiteral: isWrittenAs(`'${value}'`) });
+  const malformedLines: number[] = [];
+  let line = 1;
+  for (const match of `${text.replace(/\r\n?/g, "\n")}\n`.matchAll(LINE)) {
+    const { name, double, single, backtick, bare, malformed } = match.groups!;
+    if (malformed !== undefined) malformedLines.push(line);
+    if (name !== undefined) {
+      const value = double?.replaceAll("\\n", "\n") ?? single ?? backtick ?? bare?.trimEnd() ?? "";
+      assignments.set(name, { value, isLiteral: single !== undefined });
+    }
+    line += match[0].split("\n").length - 1;
   }
-  // The parser skips lines silently, and a lost OWED_SCHEMA would select other tables.
-  const continued = new Set(assignments.values().flatMap(({ value }) => value.split("\n").slice(1)));
-  const endsValue = (line: string): boolean => {
-    const [, rest = "", quote] = /^(.*?)(["'`])\s*(#.*)?$/.exec(line) ?? [];
-    return quote !== undefined && !rest.includes(quote) && continued.has(rest);
-  };
-  const isRead = (line: string): boolean =>
-    /^\s*(#|$)/.test(line) || assignments.has(/^\s*(?:export +)?([\w.-]+)\s*[=:]/.exec(line)?.[1] ?? "") ||
-    continued.has(line) || endsValue(line);
-  return { assignments, malformedLines: lines.flatMap((line, index) => isRead(line) ? [] : index + 1) };
+  return { assignments, malformedLines };
 }
 
 /** A variable's value after expansion. */

@@ -35,8 +35,26 @@ it("expands each value by its own quotes", () => {
   assert.deepEqual(variablesOf("A='${C}'\nB=${C}\nC=c"), { A: "${C}", B: "c", C: "c" });
 });
 
-it("reports a line that an open quote has swallowed", () => {
-  assert.deepEqual(parseEnvFile('A="open\nB="closed"').malformedLines, [2]);
+it("ignores the quotes of an assignment that is commented out", () => {
+  assert.deepEqual(variablesOf("C=c\n# A='${C}'\nA=${C}"), { A: "c", C: "c" });
+});
+
+it("does not let an open quote swallow later lines", () => {
+  for (const text of ['B=old\nA="open\nB="new"', "B=old\nA='open\nB=new\n# it's new"]) {
+    assert.deepEqual([variablesOf(text), parseEnvFile(text).malformedLines], [{ B: "new" }, [2]], text);
+  }
+});
+
+it("never cuts a value off at a quote", () => {
+  for (const text of ['A="postgres://db/"shop', "A='postgres://db/'${NAME}", 'A="a" B="b"']) {
+    assert.deepEqual([variablesOf(text), parseEnvFile(text).malformedLines], [{}, [1]], text);
+  }
+  assert.deepEqual(variablesOf('A="a\\"b"'), { A: 'a\\"b' });
+});
+
+it("reads a value as long as a bundle of certificates", () => {
+  const value = "a".repeat(100_000);
+  assert.equal(variablesOf(`A="${value}"`).A, value);
 });
 
 it("skips a value whose quote is never closed", () => {
