@@ -18,6 +18,10 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
       };
     },
     transaction(client, work) {
+      // On a plain mysql2 connection, Sequelize would read and write back times that are hours off.
+      if (sequelize.getDialect() === "mysql" && !Reflect.get(client, "config")?.isForSequelize) {
+        throw new TypeError("Cannot use Sequelize on this pool: use mysqlStorage(sequelizeMysqlPools(sequelize))");
+      }
       // Sequelize has no option for an existing connection, so this one call gets its own connection manager.
       const manager = { getConnection: () => client, releaseConnection() {}, destroyConnection() {} };
       return Object.create(sequelize, { connectionManager: { value: manager } }).transaction(work);

@@ -27,11 +27,12 @@ export function sequelizeMysqlPools(sequelize: Sequelize): (options: PoolOptions
       ...dialectOptions,
       ...options,
     });
-    if (!keepDefaultTimezone) {
-      pool.on("connection", (connection) => {
-        connection.query("set time_zone = ?", [offsetOf(timezone)], (error) => error && connection.destroy());
-      });
-    }
+    pool.on("connection", (connection) => {
+      // `sequelizeAdapter` refuses connections without this mark.
+      Object.assign(connection.config, { isForSequelize: true });
+      if (keepDefaultTimezone) return;
+      connection.query("set time_zone = ?", [offsetOf(timezone)], (error) => error && connection.destroy());
+    });
     return pool;
   };
 }

@@ -45,6 +45,15 @@ export function mysqlSetup(): void {
       await assert.rejects(outbox.joining((join) => fire(join(trx), Placed({ id: 1 }))), refusal);
     });
 
+    it("refuses Sequelize's adapter on a plain pool, where it would read other times", async () => {
+      await using database = await freshMysqlDatabase();
+      const { db, adapter } = await (await import(`${ormsFolder}mysql_fixtures.ts`)).sequelizeOn(database.url);
+      await using _ = { [Symbol.asyncDispose]: () => db.close() };
+      await using outbox = createOutbox({ storage: withOrm(mysqlStorage(database.pool), adapter), receivers: [] });
+      await outbox.storage.migrate();
+      await assert.rejects(outbox.transaction(() => {}), { name: "TypeError", message: /sequelizeMysqlPools/ });
+    });
+
     for (const timezone of ["+00:00", "-03:30", "Asia/Kolkata"]) {
       it(`gives Sequelize in time zone ${timezone} the same results in the outbox's transactions as in its own`, async () => {
         await using database = await freshMysqlDatabase();
