@@ -5,6 +5,10 @@
 import { QueryTypes, type Sequelize, Transaction } from "sequelize";
 import type { OrmAdapter } from "@owed/outbox/orm";
 
+interface PgConnection {
+  query(...args: unknown[]): unknown;
+}
+
 export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> {
   return {
     name: "Sequelize",
@@ -18,15 +22,40 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
       };
     },
     transaction(client, work) {
+      const isPostgres = sequelize.getDialect() === "postgres";
       // On a plain mysql2 connection, Sequelize would read and write back times that are hours off.
-      if (sequelize.getDialect() === "mysql" && !Reflect.get(client, "config")?.isForSequelize) {
+      if (!isPostgres && !Reflect.get(client, "config")?.isForSequelize) {
         throw new TypeError("Cannot use Sequelize on this pool: use mysqlStorage(sequelizeMysqlPools(sequelize))");
       }
+      const connection = isPostgres ? withTypeParsers(sequelize, client) : client;
       // Sequelize has no option for an existing connection, so this one call gets its own connection manager.
-      const manager = { getConnection: () => client, releaseConnection() {}, destroyConnection() {} };
-      return Object.create(sequelize, { connectionManager: { value: manager } }).transaction(work);
+      const manager = { getConnection: () => connection, releaseConnection() {}, destroyConnection() {} };
+      return Object.create(sequelize, { connectionManager: { value: manager } }).transaction(
+        async (trx: Transaction) => {
+          if (isPostgres) await setUpPostgres(sequelize, client);
+          await work(trx);
+        },
+      );
     },
   };
+}
+
+/** With `pg`'s own parsers, a date could be a day off, and ranges and arrays of enums would be text. */
+function withTypeParsers(sequelize: Sequelize, client: PgConnection): PgConnection {
+  const query = (text: unknown, ...rest: unknown[]) =>
+    client.query(typeof text === "string" ? { text, types: sequelize.connectionManager } : text, ...rest);
+  return { ...client, query };
+}
+
+/** Does for one transaction what Sequelize does when it connects. */
+async function setUpPostgres(sequelize: Sequelize, client: PgConnection): Promise<void> {
+  const manager = Object(sequelize.connectionManager);
+  // In a relay, Sequelize may never connect by itself, and so never learn the database's types.
+  if (Object.keys(manager.nameOidMap).length === 0) await manager._refreshDynamicOIDs(client);
+  const { timezone, keepDefaultTimezone } = Reflect.get(sequelize, "options");
+  if (keepDefaultTimezone) return;
+  // As text, an offset would have the opposite sign.
+  await client.query(`set local time zone ${/^[+-]/.test(timezone) ? "interval " : ""}${sequelize.escape(timezone)}`);
 }
 
 /** An ended transaction still refers to its connection, which may serve another request by now. */

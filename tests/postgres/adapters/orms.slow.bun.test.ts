@@ -6,6 +6,7 @@ import { BUILT_IN, ON_PG, ormsFolder, prepareOrms, RECIPES } from "../../suite/a
 import { ormGuide } from "../../suite/adapters/guide.ts";
 import { neonDriver } from "../../suite/adapters/neon.ts";
 import { prisma8UnderDeno } from "../../suite/adapters/prisma8_under_deno.ts";
+import { sequelizeOnPostgres } from "../../suite/adapters/sequelize_on_postgres.ts";
 
 prepareOrms();
 const { prisma8Cases } = await import(`${ormsFolder}prisma8_cases.ts`);
@@ -17,4 +18,5 @@ prisma8UnderDeno();
 drizzleOnBuiltinSqlite();
 drizzleOwnDriver();
 neonDriver();
+sequelizeOnPostgres();
 ormGuide();

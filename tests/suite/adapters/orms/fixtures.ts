@@ -244,3 +244,12 @@ export const fixtures = {
     });
   },
 } satisfies Record<Exclude<OrmName, MysqlOrmName>, (url: string, options: PostgresStorageOptions) => Promise<unknown>>;
+
+/** Sequelize with the guide's adapter and storage. */
+export async function sequelizeOn(url: string, options: { timezone: string }) {
+  const { Sequelize } = await import("sequelize");
+  const { sequelizeAdapter } = await import("./generated/sequelize_adapter.ts");
+  const db = new Sequelize(url, { logging: false, ...options });
+  const storage = postgresStorage((options) => new Pool({ connectionString: url, ...options }));
+  return { db, storage, adapter: sequelizeAdapter(db) };
+}
