@@ -251,7 +251,7 @@ function ownApp(outbox: Outbox, name: string): App {
     outboxName,
     name,
     get database() {
-      return backendOf(outbox.storage).address;
+      return outbox.storage.address;
     },
     get label() {
       return labelOf(this.database, outbox);
