@@ -115,13 +115,18 @@ function readNamedFile(path: string): EnvFile {
   } catch (error) {
     throw new UsageError(`Cannot read --env-file ${path}: ${(error as Error).message}`);
   }
-  const file = parseEnvFile(decodeText(bytes, `--env-file ${path}`));
+  const text = decodeText(bytes, `--env-file ${path}`);
+  const file = parseEnvFile(text);
   if (file.assignments.size === 0 && file.malformedLines.length > 0) {
     throw new UsageError(`Cannot use --env-file ${path}: expected UTF-8 lines of the form NAME=value`);
   }
-  // The line itself may hold a secret.
-  for (const line of file.malformedLines) {
-    printNotice(`owed: warning: ignored line ${line} of ${path}: expected NAME=value, with matching quotes if any`);
+  const lines = text.split(/\r\n?|\n/);
+  for (const number of file.malformedLines) {
+    // The line itself may hold a secret.
+    const problem = `line ${number} of ${path}: expected NAME=value, with matching quotes if any`;
+    const [, name = ""] = /(\w+)\s*[=:]/.exec(lines[number - 1]!) ?? [];
+    if (SELECTS_DATABASE.test(name)) throw new UsageError(`Cannot choose a database: ${problem}`);
+    printNotice(`owed: warning: ignored ${problem}`);
   }
   return file;
 }

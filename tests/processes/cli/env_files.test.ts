@@ -69,6 +69,12 @@ describe("--env-file", () => {
     assert.equal(await valueOf("OWED_TEST_VALUE=file:${secret}.db"), "file:set.db");
   });
 
+  it("refuses a malformed database setting, instead of using an earlier or default one", async () => {
+    for (const line of ['DATABASE_URL="postgres://u:secret@db/shop', "OWED_SCHEMA: secret", "set PGHOST=secret"]) {
+      await assert.rejects(valueOf(`OWED_TEST_VALUE=a\n${line}`), /Cannot choose a database: line 2 (?!.*secret)/);
+    }
+  });
+
   it("refuses a file that is not UTF-8", async () => {
     await assert.rejects(valueOf(Buffer.from("\ufeffOWED_TEST_VALUE=a", "utf16le")), /it is not UTF-8/);
   });
