@@ -85,8 +85,8 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
     });
 
     const orders = async () => Array.from(await query("select id from orders order by id"), ({ id }) => id);
-    const events = async () => (await orm.storage.findEvents({})).map(({ payload }) => JSON.parse(payload));
-    const statuses = async () => (await orm.storage.findDeliveries({})).map(({ status }) => status);
+    const events = async () => (await backendOf(orm.storage).findEvents({})).map(({ payload }) => JSON.parse(payload));
+    const statuses = async () => (await backendOf(orm.storage).findDeliveries({})).map(({ status }) => status);
     const write = async (ctx: DeliveryContext, id = 1) => await orm.insert((await ctx.transaction()).client, id);
     const assertStored = async (ids: number[]) =>
       assert.deepEqual(
@@ -129,7 +129,7 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
           await orm.raw(client, "alter table orders add column note text", []);
           await orm.raw(client, "execute all_orders", []);
         });
-        const rows = await orm.storage.findDeliveries({});
+        const rows = await backendOf(orm.storage).findDeliveries({});
         assert.deepEqual(rows.map((row) => [row.status, row.attempts, row.lastError]), [["pending", 0, null]]);
       });
     }

@@ -4,10 +4,10 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { env, execPath } from "node:process";
 import { fileURLToPath } from "node:url";
 import type { OrmAdapter } from "../../../src/adapters/mod.ts";
-import type { Backend } from "../../../src/storage/contract/backend.ts";
 import type { PostgresStorageOptions } from "../../../src/storage/postgres/mod.ts";
 import { installTools } from "../../../tools/install.ts";
 import { guidePrograms } from "./guide_programs.ts";
+import type { Storage } from "../../../src/storage/contract/storage.ts";
 
 export const BUILT_IN = [
   "Drizzle on pg",
@@ -44,7 +44,7 @@ export function isOnMysql(name: OrmName): name is MysqlOrmName {
 export interface Fixture<Trx = unknown, Client = unknown> {
   readonly root: unknown;
   /** Without the adapter. */
-  readonly storage: Backend<Client>;
+  readonly storage: Storage<Client>;
   readonly adapter: OrmAdapter<Trx, NoInfer<Client>>;
   transaction(work: (trx: Trx) => Promise<void>): Promise<unknown>;
   nested(trx: Trx, work: (trx: Trx) => Promise<void>): Promise<unknown>;

@@ -14,6 +14,7 @@ import {
 import { withOrm } from "../../../src/adapters/mod.ts";
 import { openDatabase, type OrmDatabase } from "./database.ts";
 import type { Fixture, MysqlOrmName } from "./fixture.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const Placed = event<{ id: number }>("placed");
 const Requested = event<null>("requested");
@@ -100,8 +101,10 @@ export function mysqlTransactions(name: MysqlOrmName): void {
 
     const assertStored = async (expected: { orders: number[]; records: number }) => {
       const orders = (await database.query("select id from orders order by id")).map(({ id }) => id);
-      const events = (await orm.storage.findEvents({})).filter(({ name }) => name === Placed.name);
-      const successes = (await orm.storage.findDeliveries({})).filter(({ status }) => status === "succeeded");
+      const events = (await backendOf(orm.storage).findEvents({})).filter(({ name }) => name === Placed.name);
+      const successes = (await backendOf(orm.storage).findDeliveries({})).filter(({ status }) =>
+        status === "succeeded"
+      );
       assert.deepEqual({ orders, records: events.length + successes.length }, expected);
     };
     const NOTHING = { orders: [], records: 0 };

@@ -1,6 +1,7 @@
 /** Places many orders at once with one example of the ORM guide, beside a relay, and waits for their deliveries. */
 import { runRelay } from "@owed/outbox";
 import { waitFor } from "../../../support/wait_for.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 const [orm, count] = process.argv.slice(2);
 const program = await import(new URL(`./generated/${orm}.ts`, import.meta.url).href);
@@ -13,7 +14,7 @@ await ready.promise;
 const orders = await Promise.allSettled(Array.from({ length: Number(count) }, (_, index) => placeOrder(index + 1)));
 const placed = orders.filter(({ status }) => status === "fulfilled").length;
 await waitFor(async () => {
-  const deliveries: { status: string }[] = await outbox.storage.findDeliveries({});
+  const deliveries: { status: string }[] = await backendOf(outbox.storage).findDeliveries({});
   return deliveries.filter(({ status }) => status === "succeeded").length >= placed;
 }, { what: `${placed} successful deliveries` });
 stop.abort();

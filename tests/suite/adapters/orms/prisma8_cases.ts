@@ -16,6 +16,7 @@ import { freshDatabase } from "../../../support/databases.ts";
 import { tcpProxy } from "../../../support/tcp_proxy.ts";
 import { takeTime, waitFor } from "../../../support/wait_for.ts";
 import { contract } from "./prisma_contract.ts";
+import { backendOf } from "../../../../src/storage/contract/backend.ts";
 
 type Trx = PostgresTransactionContext<typeof contract>;
 type Options = Pick<PostgresOptionsBase, "cursor" | "middleware" | "transactionOptions">;
@@ -154,7 +155,7 @@ export function prisma8Cases(): void {
         deliverPending(outbox, { limit: 1 }),
       ]);
       assert.equal(app.pool.idleCount, app.pool.totalCount);
-      assert.deepEqual((await storage.findDeliveries({})).map(({ attempts }) => attempts), [0]);
+      assert.deepEqual((await backendOf(storage).findDeliveries({})).map(({ attempts }) => attempts), [0]);
       hung.resolve();
       await outbox.transaction(({ client }) => app.place(client, 2));
     });
@@ -237,7 +238,10 @@ export function prisma8Cases(): void {
       assert.deepEqual(await app.billed(), [1]);
       assert.throws(() => prismaAdapter(db, undefined!), /a client with a url.*can only fire/);
       const storage = withOrm(app.storage, prismaAdapter(db, app.pool));
-      await assert.rejects(storage.transaction(() => Promise.resolve()), /give Prisma and its adapter the same pool/);
+      await assert.rejects(
+        backendOf(storage).transaction(() => Promise.resolve()),
+        /give Prisma and its adapter the same pool/,
+      );
     });
 
     it("can only fire if it is serverless", async () => {
@@ -284,7 +288,7 @@ export function prisma8Cases(): void {
       });
       assert.ok(result.ok, JSON.stringify(result));
       assert.deepEqual((await app.pool.query("select to_regclass('unknown') as found")).rows, [{ found: null }]);
-      assert.deepEqual(await app.storage.pendingMigrations(), []);
+      assert.deepEqual(await backendOf(app.storage).pendingMigrations(), []);
       assert.deepEqual(await app.billed(), [1]);
     });
   });

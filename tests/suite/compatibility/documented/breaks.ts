@@ -16,4 +16,9 @@ export const BREAKS: readonly Break[] = [
     changelog: "Remove `filterable` from `snsBroker`",
     subjects: ["@owed/outbox/aws snsBroker option filterable"],
   },
+  {
+    // The docs show only `load`. The check takes the `app` of `createOutbox`, in the same section, for this option.
+    changelog: "`relay(args, { app })` is gone.",
+    subjects: ["@owed/outbox/relay relay option app"],
+  },
 ];
