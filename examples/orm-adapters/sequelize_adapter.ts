@@ -9,7 +9,15 @@ interface PgConnection {
   query(...args: unknown[]): unknown;
 }
 
+/** The instances for which `sequelizeMysqlPools` has been called. */
+export const withMysqlPools: WeakSet<Sequelize> = new WeakSet();
+
+/** On a plain mysql2 connection, Sequelize would read and write back times that are hours off. */
+const PLAIN_POOL = "Cannot use Sequelize on this pool: first call mysqlStorage(sequelizeMysqlPools(sequelize))";
+
 export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> {
+  const isPostgres = sequelize.getDialect() === "postgres";
+  if (!isPostgres && !withMysqlPools.has(sequelize)) throw new TypeError(PLAIN_POOL);
   return {
     name: "Sequelize",
     join(transaction) {
@@ -22,11 +30,7 @@ export function sequelizeAdapter(sequelize: Sequelize): OrmAdapter<Transaction> 
       };
     },
     transaction(client, work) {
-      const isPostgres = sequelize.getDialect() === "postgres";
-      // On a plain mysql2 connection, Sequelize would read and write back times that are hours off.
-      if (!isPostgres && !Reflect.get(client, "config")?.isForSequelize) {
-        throw new TypeError("Cannot use Sequelize on this pool: use mysqlStorage(sequelizeMysqlPools(sequelize))");
-      }
+      if (!isPostgres && !Reflect.get(client, "config")?.isForSequelize) throw new TypeError(PLAIN_POOL);
       const connection = isPostgres ? withTypeParsers(sequelize, client) : client;
       // Sequelize has no option for an existing connection, so this one call gets its own connection manager.
       const manager = { getConnection: () => connection, releaseConnection() {}, destroyConnection() {} };

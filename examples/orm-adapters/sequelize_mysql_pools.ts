@@ -4,6 +4,7 @@
  */
 import { createPool, type Pool, type PoolOptions } from "mysql2";
 import type { Sequelize } from "sequelize";
+import { withMysqlPools } from "./sequelize_adapter.ts";
 
 /**
  * Returns a factory of pools whose connections are set up like Sequelize's own. With mysql2's defaults, Sequelize would
@@ -13,6 +14,7 @@ export function sequelizeMysqlPools(sequelize: Sequelize): (options: PoolOptions
   const { host, port, username, password, database, dialectOptions } = sequelize.config;
   const { timezone, keepDefaultTimezone } = Reflect.get(sequelize, "options");
   const manager = sequelize.connectionManager;
+  withMysqlPools.add(sequelize);
   return (options) => {
     const pool = createPool({
       host,

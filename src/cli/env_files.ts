@@ -124,8 +124,9 @@ function readNamedFile(path: string): EnvFile {
   for (const number of file.malformedLines) {
     // The line itself may hold a secret.
     const problem = `line ${number} of ${path}: expected NAME=value, with matching quotes if any`;
-    const [, name = ""] = /(\w+)\s*[=:]/.exec(lines[number - 1]!) ?? [];
-    if (SELECTS_DATABASE.test(name)) throw new UsageError(`Cannot choose a database: ${problem}`);
+    const [, name = "", value = ""] = /^\W*(?:(?:export|set)\W+|env:)?(\w+)[\s=:"'`]*(.*)/i.exec(lines[number - 1]!) ??
+      [];
+    if (selectsDatabase(name, value)) throw new UsageError(`Cannot choose a database: ${problem}`);
     printNotice(`owed: warning: ignored ${problem}`);
   }
   return file;

@@ -317,7 +317,7 @@ async function pruneTargets(
     if (!hasSqlState(error, INSUFFICIENT_PRIVILEGE)) return log.warn(`${what} ({error})`, { error: errorType(error) });
     // On Postgres, `check` does not ask for these privileges, so a role may lack them for good.
     warnOnce(storage, "cannot prune targets", null, () => {
-      log.warn(`${what}; grant select and delete on the tables receiver_limits and pauses`);
+      log.warn(`${what}; grant select, update and delete on receiver_limits, and select and delete on pauses`);
     });
   }
 }

@@ -23,6 +23,7 @@ import { recordLogs } from "../../suite/outbox/logs.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { successQueries } from "../../../src/storage/sql/queries/successes.ts";
 import { checkQueries } from "../../../src/operations/checks/queries.ts";
+import { pruneQueries } from "../../../src/operations/prune/queries.ts";
 
 const Kept = event<null>("orders.kept");
 const Placed = event<{ n: number }>("orders.placed", { retention: "succeeded", key: ({ n }) => `order-${n}` });
@@ -290,9 +291,16 @@ for (const { version, url } of postgresUrls()) {
         assert.equal((await pruneEvents(outbox)).events, 1);
       }
       assert.deepEqual(logs.lines("warning").filter((line) => line.includes("targets")), [
-        "could not prune the limits and pauses of targets; grant select and delete on the tables receiver_limits and " +
-        "pauses",
+        "could not prune the limits and pauses of targets; grant select, update and delete on receiver_limits, and " +
+        "select and delete on pauses",
       ]);
+    });
+
+    it("the grants that the warning names suffice to prune the rows of targets", async () => {
+      await using given = await Given.migrated(url);
+      await given.granted({ ...needed, receiver_limits: ["select", "update", "delete"], pauses: ["select", "delete"] });
+      await using outbox = given.asRole();
+      await assert.doesNotReject(backendOf(outbox.storage).queries(pruneQueries).pruneTargets());
     });
 
     it("the documented privileges suffice for firing", async () => {

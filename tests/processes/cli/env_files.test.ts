@@ -70,7 +70,16 @@ describe("--env-file", () => {
   });
 
   it("refuses a malformed database setting, instead of using an earlier or default one", async () => {
-    for (const line of ['DATABASE_URL="postgres://u:secret@db/shop', "OWED_SCHEMA: secret", "set PGHOST=secret"]) {
+    const lines = [
+      'DATABASE_URL="postgres://u:secret@db/shop',
+      'SHOP_DB_URL="file:secret.db',
+      "DATABASE_URL file:secret.db",
+      "OWED_SCHEMA: secret",
+      "OWED_SCHEMA secret",
+      "set PGHOST=secret",
+      "$env:PGHOST = secret",
+    ];
+    for (const line of lines) {
       await assert.rejects(valueOf(`OWED_TEST_VALUE=a\n${line}`), /Cannot choose a database: line 2 (?!.*secret)/);
     }
   });

@@ -45,6 +45,15 @@ export function mysqlSetup(): void {
       await assert.rejects(outbox.joining((join) => fire(join(trx), Placed({ id: 1 }))), refusal);
     });
 
+    it("refuses Sequelize's adapter at startup if its pools were never made", async () => {
+      await using database = await freshMysqlDatabase();
+      const { db } = await (await import(`${ormsFolder}mysql_fixtures.ts`)).sequelizeOn(database.url);
+      const { sequelizeAdapter } = await import(`${ormsFolder}generated/sequelize_adapter.ts`);
+      const other = new db.constructor(database.url);
+      await using _ = { [Symbol.asyncDispose]: async () => void await Promise.all([db.close(), other.close()]) };
+      assert.throws(() => sequelizeAdapter(other), { name: "TypeError", message: /sequelizeMysqlPools/ });
+    });
+
     it("refuses Sequelize's adapter on a plain pool, where it would read other times", async () => {
       await using database = await freshMysqlDatabase();
       const { db, adapter } = await (await import(`${ormsFolder}mysql_fixtures.ts`)).sequelizeOn(database.url);
