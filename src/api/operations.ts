@@ -88,7 +88,7 @@ export type { Unblocked, UnblockKeyOptions } from "../operations/requeue/unblock
 export type { Erased, EraseOptions } from "../operations/erase/erase.ts";
 export type { Pruned, PruneEventsOptions, PruneProgress } from "../operations/prune/prune.ts";
 export type { EventPeriod } from "../operations/shared/event_scan.ts";
-export type { ErrorDetail, FailureRecord } from "../storage/contract/failures.ts";
+export type { ErrorDetail, FailureRecord, MessageHistoryRecord, NewFailure } from "../storage/contract/failures.ts";
 export type { ListedDelivery, TargetCounts } from "../operations/inspect/delivery_queries.ts";
 export type { ListedStatus } from "../operations/inspect/delivery_search.ts";
 export type { Progress } from "../util/progress.ts";
