@@ -9,7 +9,7 @@ const TRANSACTIONS = "tests/mysql/storage/transactions.test.ts";
 /** What keeps an event or acknowledgement from committing without its change on MySQL. */
 export const mysqlTransactionMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/mysql/connection/managed_transaction.ts", TRANSACTIONS, [
-    ["MySQL: transactions read committed rows", "'READ-COMMITTED'", "'REPEATABLE-READ'", "two requeues", RACES],
+    ["MySQL: transactions read committed rows", "'READ-COMMITTED'", "'REPEATABLE-READ'", "a prune and a replay", RACES],
     [
       "MySQL: a failed statement is remembered",
       "this.#failures.push({ cause: error, position });",
