@@ -35,14 +35,19 @@ describe("connection settings of a factory", () => {
   const envOf = (variables: string) =>
     Object.fromEntries(new URLSearchParams(variables.replaceAll("$", server.folder)));
 
-  /** Connects the work pool and a relay pool, and returns whether the former is encrypted. */
-  async function usesTls(variables: string, factory: (options: PostgresClientOptions) => Sql): Promise<boolean> {
-    using restore = new DisposableStack();
+  function setVariables(variables: string): Disposable {
+    const restore = new DisposableStack();
     for (const [name, value] of Object.entries(envOf(variables))) {
       const old = process.env[name];
       restore.defer(() => void (old === undefined ? delete process.env[name] : process.env[name] = old));
       process.env[name] = value;
     }
+    return restore;
+  }
+
+  /** Connects the work pool and a relay pool, and returns whether the former is encrypted. */
+  async function usesTls(variables: string, factory: (options: PostgresClientOptions) => Sql): Promise<boolean> {
+    using _variables = setVariables(variables);
     await using outbox = createOutbox({ storage: postgresStorage(factory), receivers: [] });
     const [row] = await outbox.transaction(async (tx) =>
       await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
@@ -88,6 +93,42 @@ describe("connection settings of a factory", () => {
       }
     });
 
+    it(`a ${name} factory that drops its options is refused if a CA must verify the server`, async () => {
+      await assert.rejects(
+        usesTls("PGSSLROOTCERT=$/other.crt", ({ max }) => driver(urlOf("sslmode=require"), { max })),
+        /Cannot use PGSSLROOTCERT: this postgres.js client ignores it/,
+      );
+    });
+
+    it(`a shared ${name} client is refused if it could go without the TLS that is required`, () => {
+      using _variables = setVariables("PGSSLMINPROTOCOLVERSION=TLSv1.2");
+      for (const query of ["", "sslmode=prefer"]) {
+        assert.throws(
+          () => postgresStorage(driver(urlOf(query))),
+          /Cannot use PGSSLMINPROTOCOLVERSION: this postgres.js client ignores it/,
+        );
+      }
+    });
+
+    it(`a shared ${name} client connects if it is encrypted, or if TLS is optional`, async () => {
+      const cases: [query: string, variables: string, isEncrypted: boolean][] = [
+        ["sslmode=require", "PGSSLMODE=require", true],
+        ["sslmode=require", OTHER_SERVER, true],
+        ["", CERTIFICATES, false],
+        ["", MISSING, false],
+      ];
+      for (const [query, variables, isEncrypted] of cases) {
+        using _variables = setVariables(variables);
+        await using clients = new AsyncDisposableStack();
+        const client = clients.adopt(driver(urlOf(query)), (client) => client.end());
+        await using outbox = createOutbox({ storage: postgresStorage(client), receivers: [] });
+        const [row] = await outbox.transaction(async (tx) =>
+          await tx.client`select ssl from pg_stat_ssl where pid = pg_backend_pid()`
+        );
+        assert.equal(row!.ssl, isEncrypted, variables);
+      }
+    });
+
     it(`a ${name} factory that drops its options connects, with a warning, if TLS is optional`, async () => {
       const logs = await recordLogs();
       assert.equal(await usesTls(CERTIFICATES, () => driver(urlOf(""))), false);
@@ -129,6 +170,11 @@ describe("connection settings of a factory", () => {
     for (const factory of [() => postgres(url), (options: object) => postgres(url, { ...options, ...unset })]) {
       await assert.rejects(usesTls("PGSSLMODE=require", factory), /Cannot use PGSSLMODE: .* ignores it/);
     }
+  });
+
+  it("postgres.js 3 refuses PGSSLMODE for a shared client without TLS", () => {
+    using _variables = setVariables("PGSSLMODE=require");
+    assert.throws(() => postgresStorage(postgres(urlOf(""))), /Cannot use PGSSLMODE: .* ignores it/);
   });
 
   it("sslmode=disable in a factory's URL wins over PGSSLMODE only on postgres.js 4", async () => {

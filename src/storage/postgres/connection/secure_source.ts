@@ -41,14 +41,18 @@ export const securedFactories: WeakSet<object> = new WeakSet();
  * Wraps a factory so that its postgres.js clients get the protection that was asked for, unless its code says
  * otherwise. Other clients cannot be reconfigured. Each setting that is not applied is logged once.
  *
- * The wrapper throws a `ConnectionSettingError` if TLS is required and the factory drops the options that enforce it.
+ * @throws {ConnectionSettingError} if TLS is required and a shared postgres.js client could connect without it. The
+ *   wrapper throws it if the factory drops the options that encrypt the connection or verify the server.
  */
 export function secureSource<Source>(source: Source, env: Environment = readVariable): Source {
   const secure = (client: unknown, remake?: Remake): unknown => {
     const parameters = parametersOf(optionsOf(client) ?? {}, env);
     if (parameters === undefined) return client;
     if (remake && Array.isArray(optionsOf(client)!.host)) client = secureClient(client, remake, parameters);
-    else warnIfUnprotected(optionsOf(client)!, parameters);
+    else {
+      requireEncryption(optionsOf(client)!, parameters);
+      warnIfUnprotected(optionsOf(client)!, parameters);
+    }
     for (const warning of parameters.warnings) {
       warnOnce(secure, "setting not applied", warning, () => log.warn("{warning}", { warning }));
     }
@@ -113,8 +117,7 @@ function withMissingTls(client: unknown, remake: Remake, parameters: ConnectionP
   if (isApplied) return withoutTlsParameters(secured);
 
   const isOverridden = overridesSsl(remake);
-  const isRequired = typeof missing.options.ssl === "object";
-  if (isRequired && !isAlwaysEncrypted(ssl) && !isOverridden) throw parameters.error(missing.parameter, NOT_PASSED_ON);
+  if (fallsShort(ssl, missing.options.ssl) && !isOverridden) throw parameters.error(missing.parameter, NOT_PASSED_ON);
   if (isOverridden && !ssl) {
     warnOfIgnored(parameters, parameters.error(missing.parameter, "the factory disables TLS"));
     return withoutTlsParameters(client);
@@ -175,6 +178,19 @@ function isVerified(ssl: DriverOptions["ssl"]): boolean {
   if (!ssl) return false;
   if (typeof ssl === "object") return (ssl as { rejectUnauthorized?: boolean }).rejectUnauthorized !== false;
   return !["allow", "prefer", "require"].includes(String(ssl));
+}
+
+/** Whether a client lacks the encryption, or the verification of the server, that is required of it. */
+function fallsShort(ssl: DriverOptions["ssl"], wanted: Security["ssl"]): boolean {
+  if (typeof wanted !== "object") return false;
+  return wanted.rejectUnauthorized ? !isVerified(ssl) : !isAlwaysEncrypted(ssl);
+}
+
+/** For a client that cannot be reconfigured: throws if postgres.js could send in plain text what must be encrypted. */
+function requireEncryption(options: DriverOptions, parameters: ConnectionParameters): void {
+  if (!Array.isArray(options.host) || isAlwaysEncrypted(options.ssl)) return;
+  const missing = missingTls(options, parameters);
+  if (missing && fallsShort(options.ssl, missing.options.ssl)) throw parameters.error(missing.parameter, NOT_PASSED_ON);
 }
 
 /** For a client that cannot be reconfigured: adds a warning for the first setting that it ignores. */
