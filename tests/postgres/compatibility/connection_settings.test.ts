@@ -100,22 +100,14 @@ describe("connection settings of a factory", () => {
       );
     });
 
-    it(`a shared ${name} client is refused if it could go without the TLS that is required`, () => {
-      using _variables = setVariables("PGSSLMINPROTOCOLVERSION=TLSv1.2");
-      for (const query of ["", "sslmode=prefer"]) {
-        assert.throws(
-          () => postgresStorage(driver(urlOf(query))),
-          /Cannot use PGSSLMINPROTOCOLVERSION: this postgres.js client ignores it/,
-        );
-      }
-    });
-
     it(`a shared ${name} client connects if it is encrypted, or if TLS is optional`, async () => {
       const cases: [query: string, variables: string, isEncrypted: boolean][] = [
         ["sslmode=require", "PGSSLMODE=require", true],
         ["sslmode=require", OTHER_SERVER, true],
         ["", CERTIFICATES, false],
         ["", MISSING, false],
+        ["", "PGSSLROOTCERT=$/PG_VERSION", false],
+        ["sslmode=disable", "PGSSLROOTCERT=system", false],
       ];
       for (const [query, variables, isEncrypted] of cases) {
         using _variables = setVariables(variables);
@@ -173,8 +165,10 @@ describe("connection settings of a factory", () => {
   });
 
   it("postgres.js 3 refuses PGSSLMODE for a shared client without TLS", () => {
-    using _variables = setVariables("PGSSLMODE=require");
-    assert.throws(() => postgresStorage(postgres(urlOf(""))), /Cannot use PGSSLMODE: .* ignores it/);
+    for (const mode of ["require", "verify-ca", "verify-full"]) {
+      using _variables = setVariables(`PGSSLMODE=${mode}&${MISSING}`);
+      assert.throws(() => postgresStorage(postgres(urlOf(""))), /Cannot use PGSSLMODE: .* or unset the variable/);
+    }
   });
 
   it("sslmode=disable in a factory's URL wins over PGSSLMODE only on postgres.js 4", async () => {

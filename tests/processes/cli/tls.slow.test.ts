@@ -139,7 +139,7 @@ describe("connecting to a Postgres server with TLS", () => {
   it("warns about a client that ignores a setting and cannot be reconfigured", async () => {
     const logs = await recordLogs();
     postgresStorage(postgres(urlOf("sslmode=require")));
-    postgresStorage(postgres(urlOf("sslmode=require&sslrootcert=$/ca.crt")));
+    postgresStorage(postgres(urlOf("sslrootcert=$/ca.crt")));
     postgresStorage(new Pool({ connectionString: urlOf("channel_binding=require") }));
     assert.deepEqual(logs.lines("warning").map((line) => /Cannot use (\w+)/.exec(line)?.[1]), [
       "sslrootcert",

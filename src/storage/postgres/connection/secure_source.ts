@@ -17,7 +17,8 @@ const TLS_PARAMETERS = [...FILES, "sslaccept", "ssl_min_protocol_version"];
 const SOURCE = "the connection string";
 const UNENFORCEABLE = "this driver cannot enforce it; use postgres.js 4, or replace it with sslmode=verify-full";
 const NOT_PASSED_ON =
-  "this postgres.js client ignores it; pass TLS options as `ssl`, or use (options) => postgres(url, options)";
+  "this postgres.js client ignores it; give `ssl` an object of TLS options, or use (options) => postgres(url, options)";
+const NO_TLS = "this postgres.js 3 client ignores it and has no TLS; put sslmode in its URL, or unset the variable";
 const VERIFIED_INSTEAD = "postgres.js 3 cannot enforce channel_binding=require, so the server's certificate is " +
   "verified instead. Use postgres.js 4, or replace the setting with sslmode=verify-full";
 
@@ -41,7 +42,7 @@ export const securedFactories: WeakSet<object> = new WeakSet();
  * Wraps a factory so that its postgres.js clients get the protection that was asked for, unless its code says
  * otherwise. Other clients cannot be reconfigured. Each setting that is not applied is logged once.
  *
- * @throws {ConnectionSettingError} if TLS is required and a shared postgres.js client could connect without it. The
+ * @throws {ConnectionSettingError} if `PGSSLMODE` requires TLS and a shared postgres.js 3 client has none. The
  *   wrapper throws it if the factory drops the options that encrypt the connection or verify the server.
  */
 export function secureSource<Source>(source: Source, env: Environment = readVariable): Source {
@@ -186,11 +187,13 @@ function fallsShort(ssl: DriverOptions["ssl"], wanted: Security["ssl"]): boolean
   return wanted.rejectUnauthorized ? !isVerified(ssl) : !isAlwaysEncrypted(ssl);
 }
 
-/** For a client that cannot be reconfigured: throws if postgres.js could send in plain text what must be encrypted. */
+/**
+ * For a client that cannot be reconfigured: throws if it is of postgres.js 3 and has no TLS although `PGSSLMODE`
+ * requires it. Version 4 and `pg` read that variable, so there TLS is off by choice.
+ */
 function requireEncryption(options: DriverOptions, parameters: ConnectionParameters): void {
-  if (!Array.isArray(options.host) || isAlwaysEncrypted(options.ssl)) return;
-  const missing = missingTls(options, parameters);
-  if (missing && fallsShort(options.ssl, missing.options.ssl)) throw parameters.error(missing.parameter, NOT_PASSED_ON);
+  if (!Array.isArray(options.host) || canBind(options) || options.ssl || options.socket || options.path) return;
+  if (/^(require|verify)/i.test(parameters.get("sslmode")?.trim() ?? "")) throw parameters.error("sslmode", NO_TLS);
 }
 
 /** For a client that cannot be reconfigured: adds a warning for the first setting that it ignores. */
