@@ -108,6 +108,12 @@ function selectsDatabase(name: string, value: string): boolean {
   return SELECTS_DATABASE.test(name) || /^(postgres|mysql|libsql|file)\w*:/i.test(value);
 }
 
+/** Shells put their own words before the name, so this tries every word that has more text after it. */
+function maySelectDatabase(malformedLine: string): boolean {
+  const candidates = malformedLine.trim().matchAll(/\b(\w+)(?=[\s=:"'`]+(\w*:?))/g);
+  return candidates.some(([, name, valueStart]) => selectsDatabase(name!, valueStart!));
+}
+
 function readNamedFile(path: string): EnvFile {
   let bytes: Uint8Array;
   try {
@@ -124,9 +130,7 @@ function readNamedFile(path: string): EnvFile {
   for (const number of file.malformedLines) {
     // The line itself may hold a secret.
     const problem = `line ${number} of ${path}: expected NAME=value, with matching quotes if any`;
-    const [, name = "", value = ""] = /^\W*(?:(?:export|set)\W+|env:)?(\w+)[\s=:"'`]*(.*)/i.exec(lines[number - 1]!) ??
-      [];
-    if (selectsDatabase(name, value)) throw new UsageError(`Cannot choose a database: ${problem}`);
+    if (maySelectDatabase(lines[number - 1]!)) throw new UsageError(`Cannot choose a database: ${problem}`);
     printNotice(`owed: warning: ignored ${problem}`);
   }
   return file;

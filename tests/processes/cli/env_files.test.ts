@@ -69,6 +69,12 @@ describe("--env-file", () => {
     assert.equal(await valueOf("OWED_TEST_VALUE=file:${secret}.db"), "file:set.db");
   });
 
+  it("accepts a line that only names a database setting", async () => {
+    for (const line of ["export DATABASE_URL", "PGPASSWORD "]) {
+      assert.equal(await valueOf(`OWED_TEST_VALUE=a\n${line}`), "a");
+    }
+  });
+
   it("refuses a malformed database setting, instead of using an earlier or default one", async () => {
     const lines = [
       'DATABASE_URL="postgres://u:secret@db/shop',
@@ -78,6 +84,9 @@ describe("--env-file", () => {
       "OWED_SCHEMA secret",
       "set PGHOST=secret",
       "$env:PGHOST = secret",
+      'declare -x DATABASE_URL="file:secret.db"',
+      "ENV SHOP_DB_URL=file:secret.db",
+      "setenv PGHOST secret",
     ];
     for (const line of lines) {
       await assert.rejects(valueOf(`OWED_TEST_VALUE=a\n${line}`), /Cannot choose a database: line 2 (?!.*secret)/);
