@@ -59,7 +59,8 @@ async function setUpPostgres(sequelize: Sequelize, client: PgConnection): Promis
   const { timezone, keepDefaultTimezone } = Reflect.get(sequelize, "options");
   if (keepDefaultTimezone) return;
   // As text, an offset would have the opposite sign.
-  await client.query(`set local time zone ${/^[+-]/.test(timezone) ? "interval " : ""}${sequelize.escape(timezone)}`);
+  const isOffset = /^[+-]?\d/.test(timezone);
+  await client.query(`set local time zone ${isOffset ? "interval " : ""}${sequelize.escape(timezone)}`);
 }
 
 /** An ended transaction still refers to its connection, which may serve another request by now. */

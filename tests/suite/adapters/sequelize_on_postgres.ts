@@ -9,7 +9,7 @@ import { ormsFolder } from "./fixture.ts";
 /** Sequelize's adapter on the storage's `pg` connections, which Sequelize has not set up. */
 export function sequelizeOnPostgres(): void {
   describe("Sequelize on the storage's connections", () => {
-    for (const timezone of ["+00:00", "-03:30", "Asia/Kolkata"]) {
+    for (const timezone of ["+00:00", "-03:30", "05:30", "Asia/Kolkata"]) {
       it(`gets the same results in time zone ${timezone} as on its own`, async () => {
         await using database = await freshDatabase();
         const sql = postgres(database.url);
