@@ -1,7 +1,7 @@
 /**
- * Migration 4: `blocks_key` keeps a key's messages in order; see `sql/queries/message_order.ts`. `blocked_key` is the
- * key of an owed row with that flag, and stands in for a partial index. `copy_id` tells apart the copies of one event
- * that were sent to different targets; see `consuming/identity.ts`.
+ * Migration 4: `blocks_key` keeps a key's messages in order; see `contract/message_order.ts`. `blocked_key` is the key
+ * of an owed row with that flag, and stands in for a partial index. `copy_id` tells apart the copies of one event that
+ * were sent to different targets; see `consuming/identity.ts`.
  *
  * Each change is a statement of its own, because MySQL would copy the whole table to make them together.
  */

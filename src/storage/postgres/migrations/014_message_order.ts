@@ -5,7 +5,7 @@ const NAME = "$qualified_name_of_an_object_in_the_schema_that_this_migration_cha
 /**
  * Migration 14:
  *
- * - `blocks_key` and its index keep a key's messages in order; see `sql/queries/message_order.ts`. On a large inbox,
+ * - `blocks_key` and its index keep a key's messages in order; see `contract/message_order.ts`. On a large inbox,
  *   `concurrent_indexes.ts` builds the index beforehand.
  * - `copy_id` tells apart the copies of one event that were sent to different targets; see `consuming/identity.ts`.
  * - Rows that are inserted and rolled back leave a small inbox with empty pages. Every message is looked up in the new

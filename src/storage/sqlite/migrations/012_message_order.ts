@@ -1,8 +1,8 @@
 import type { Names } from "../identifiers.ts";
 
 /**
- * Migration 12: `blocks_key` and its index keep a key's messages in order; see `sql/queries/message_order.ts`.
- * `copy_id` tells apart the copies of one event that were sent to different targets; see `consuming/identity.ts`.
+ * Migration 12: `blocks_key` and its index keep a key's messages in order; see `contract/message_order.ts`. `copy_id`
+ * tells apart the copies of one event that were sent to different targets; see `consuming/identity.ts`.
  */
 export function messageOrder(names: Names): string {
   return `alter table ${names("inbox")} add column blocks_key integer;
