@@ -1,7 +1,7 @@
 /**
- * Applies the TLS settings that a driver would silently ignore to clients that the application configures, or warns
- * that they have no effect. postgres.js 3 ignores `PGSSLMODE`, certificate files and channel binding; version 4 ignores
- * the certificate variables; `pg` ignores those and channel binding.
+ * Applies the TLS settings that a driver would silently ignore to clients that the application configures. Where that
+ * is impossible, it refuses the client or warns. postgres.js 3 ignores `PGSSLMODE`, certificate files and channel
+ * binding; version 4 ignores the certificate variables; `pg` ignores those and channel binding.
  *
  * Only the options of postgres.js have an array as `host`, which is how this file tells the drivers apart.
  */
