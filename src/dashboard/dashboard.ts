@@ -3,22 +3,15 @@ import { type Core, coreOf, listOutboxes, type Outbox } from "../core.ts";
 import { currentTime } from "../operations/summaries/samples.ts";
 import { disableIdleTimeout } from "../util/idle_timeout.ts";
 import { errorType, logger } from "../util/log.ts";
-import { type Action, ACTIONS, perform, returnUrl, selectionOf } from "./actions.ts";
+import { type Action, selectionOf } from "./actions/action.ts";
+import { ACTIONS } from "./actions/mod.ts";
+import { perform, returnUrl } from "./actions/perform.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
 import { confirmPage } from "./pages/confirm.ts";
-import { deliveriesPage } from "./pages/deliveries.ts";
-import { deliveryPage } from "./pages/delivery.ts";
 import { erasedPage, erasePage } from "./pages/erase.ts";
-import { eventPage } from "./pages/event.ts";
-import { failuresPage } from "./pages/failures.ts";
-import { flowPage } from "./pages/flow.ts";
-import { messagePage } from "./pages/message.ts";
-import { overviewPage } from "./pages/overview.ts";
-import { receiverPage } from "./pages/receiver.ts";
-import { eventsPage, resolveSearch } from "./pages/search.ts";
+import { PAGES } from "./pages/mod.ts";
+import { resolveSearch } from "./pages/search.ts";
 import { signInPage } from "./pages/sign_in.ts";
-import { targetsPage } from "./pages/targets.ts";
-import { workersPage } from "./pages/workers.ts";
 import { href, isBadInput, type PageContext, readFields, RequestError } from "./request.ts";
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
@@ -29,20 +22,6 @@ import { withOutboxName } from "../util/outbox_name.ts";
 import { owedCommand } from "../util/command_line.ts";
 
 const log = logger(["dashboard"]);
-
-const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Page>>> = {
-  overview: overviewPage,
-  receiver: receiverPage,
-  failures: failuresPage,
-  deliveries: deliveriesPage,
-  delivery: deliveryPage,
-  targets: targetsPage,
-  events: eventsPage,
-  event: eventPage,
-  message: messagePage,
-  flow: flowPage,
-  workers: workersPage,
-};
 
 interface Choice {
   readonly outbox: Outbox;

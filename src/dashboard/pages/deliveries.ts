@@ -13,7 +13,8 @@ import {
   type ListedStatus,
   type StatusCount,
 } from "../../operations/inspect/list_deliveries.ts";
-import { ACTIONS, selectionOf } from "../actions.ts";
+import { selectionOf } from "../actions/action.ts";
+import { ACTIONS } from "../actions/mod.ts";
 import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
 import { choiceOf, currentUrl, type PageContext, periodOf, RequestError } from "../request.ts";
 import {

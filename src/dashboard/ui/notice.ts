@@ -1,5 +1,6 @@
 import { html } from "hono/html";
-import { ACTIONS, selectionOf } from "../actions.ts";
+import { selectionOf } from "../actions/action.ts";
+import { ACTIONS } from "../actions/mod.ts";
 import { currentUrl, type PageContext } from "../request.ts";
 import { actionButton, type Content } from "./components.ts";
 import { plural } from "./format.ts";

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { configure, reset } from "@logtape/logtape";
 import FakeTimers from "@sinonjs/fake-timers";
 import { fire, listPauses, receiver } from "../../../mod.ts";
-import { ACTIONS } from "../../../src/dashboard/actions.ts";
+import { ACTIONS } from "../../../src/dashboard/actions/mod.ts";
 import { createDashboard } from "../../../src/dashboard/mod.ts";
 import { clientOf, openForm, openShop, Placed, TOKEN } from "../../suite/dashboard/fixture.ts";
 

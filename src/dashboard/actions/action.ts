@@ -1,0 +1,47 @@
+// What every change that an operator can make has in common. A GET request previews an action with a dry run
+// (`pages/confirm.ts`), and the form's POST performs it (`perform.ts`).
+
+import type { PreviewOptions } from "../../operations/shared/preview.ts";
+import type { Fields, PageContext } from "../request.ts";
+
+/** The fields that an operator types into a confirmation form, all unset. */
+export const INPUTS: Fields = { reason: undefined, minutes: undefined, rate: undefined };
+
+export type RunOptions = PreviewOptions & { readonly limit?: number };
+
+/** What an action changed, or would change. All but `count` and `causedEventIds` is for its preview. */
+export interface ActionResult {
+  readonly count: number;
+  /** Further counts by label. */
+  readonly counts?: Readonly<Record<string, number>>;
+  /** The first messages affected, whose payloads are shown. */
+  readonly messageIds?: readonly string[];
+  /** Copies of the data that an erasure leaves. */
+  readonly unreachable?: readonly string[];
+  /** The caused events that an erasure leaves. */
+  readonly causedEventIds?: readonly string[];
+}
+
+/** A change that an operator previews and then confirms. */
+export interface Action {
+  readonly verb: string;
+  readonly pastTense: string;
+  /** What `run` counts, in the singular. */
+  readonly noun: string;
+  readonly explanation: string;
+  readonly isDestructive?: boolean;
+  readonly reason?: "required" | "optional";
+  readonly hasDuration?: boolean;
+  readonly hasRate?: boolean;
+  /** Whether its result offers to restore the deliveries. */
+  readonly offersRestore?: boolean;
+  /** The fields that select its rows. Its preview and log entry show no others. */
+  readonly selectors: readonly string[];
+  /** A bulk change passes `options` to its operation. */
+  run(context: PageContext, options: RunOptions): Promise<ActionResult>;
+}
+
+/** The fields that select what an action changes. */
+export function selectionOf({ selectors }: Action, fields: Fields): Fields {
+  return Object.fromEntries(Object.entries(fields).filter(([name]) => selectors.includes(name)));
+}

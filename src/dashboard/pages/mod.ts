@@ -1,0 +1,28 @@
+import type { PageContext } from "../request.ts";
+import type { Page } from "../ui/layout.ts";
+import { deliveriesPage } from "./deliveries.ts";
+import { deliveryPage } from "./delivery.ts";
+import { eventPage } from "./event.ts";
+import { failuresPage } from "./failures.ts";
+import { flowPage } from "./flow.ts";
+import { messagePage } from "./message.ts";
+import { overviewPage } from "./overview.ts";
+import { receiverPage } from "./receiver.ts";
+import { eventsPage } from "./search.ts";
+import { targetsPage } from "./targets.ts";
+import { workersPage } from "./workers.ts";
+
+/** The pages that change nothing, by name. */
+export const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Page>>> = {
+  overview: overviewPage,
+  receiver: receiverPage,
+  failures: failuresPage,
+  deliveries: deliveriesPage,
+  delivery: deliveryPage,
+  targets: targetsPage,
+  events: eventsPage,
+  event: eventPage,
+  message: messagePage,
+  flow: flowPage,
+  workers: workersPage,
+};
