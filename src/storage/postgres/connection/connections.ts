@@ -531,8 +531,8 @@ export class Connections<Tx> {
   #onPoolerDetected(rejection: unknown): void {
     const isBunPreparing = this.#reusesStatementNames && this.prepare !== false;
     const verb = isStartupOptionError(rejection) ? "rejects" : "ignores";
-    const warning =
-      `{address} ${verb} start-up options (probably a pooler); claims run unprepared, without fixed plans`;
+    const warning = `{address} ${verb} start-up options, so it is probably a pooler. Deliveries are safe, but claims ` +
+      "are slower. For full speed, give the relay a direct connection";
     log.warn(isBunPreparing ? `${warning}. ${BUN_JSON_ADVICE}` : warning, { address: this.address });
     this.#prepare.onPoolerDetected(isPreparedElsewhere(rejection));
   }

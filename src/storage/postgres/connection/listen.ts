@@ -165,7 +165,7 @@ class Listener {
       }
       log.warn(
         "LISTEN on {address} receives no notifications, probably because of a pooler in transaction mode; the relay polls. " +
-          "Use a direct connection for lower latency",
+          'Use a direct connection for lower latency, or set wake: "poll" to accept the delay',
         { address },
       );
     });
