@@ -9,7 +9,7 @@ type SearchOptions = NonNullable<DefaultTheme.LocalSearchOptions["miniSearch"]>[
 
 /** The first pattern that matches a section's address gives its weight. */
 const WEIGHTS: readonly (readonly [RegExp, number])[] = [
-  [/\/(contributing|changelog|upgrade-notes)\b/i, 0.1],
+  [/\/(contributing|changelog)\b/i, 0.1],
   [/\/docs\/(api|reference\/(configuration|support))\.html/, 0.7],
   [/\/docs\/reference\//, 0.45],
   [/\/docs\//, 1],
