@@ -14,6 +14,20 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
    * default. Default: any JSON, which is kept whole.
    *
    * To find those fields, owed may run the schema several times, also with made-up values. Keep side effects out of it.
+   * These rules decide what is stored:
+   *
+   * - An object schema keeps its declared fields, even if `catch` or a transform discards their values.
+   * - A loose object, a record or `unknown` keeps every field, except unchecked ones that a transform drops. So
+   *   `z.looseObject({ id: z.int() })` stores a whole row, but only `id` if you add `.transform((row) => row.id)`.
+   * - A union, or an object that a preprocessor or `upgrade` copies, keeps the fields that the schema requires, and
+   *   those whose values can change its output.
+   * - A list keeps every element that the schema reads, and a string is stored whole.
+   * - ArkType's `"+": "delete"` applies only to the object that has it, not to nested ones. An optional `unknown` field
+   *   that a morph drops is removed.
+   *
+   * If owed cannot tell whether the schema needs a field, `fire` throws `PayloadRefused` and names it. It also refuses
+   * a value that is not JSON if the schema reads it, even in a member of a union that does not match, or only to omit
+   * it. A schema that throws before an attempt is retried, like a receiver that throws.
    */
   readonly schema?: Schema;
   /**

@@ -46,6 +46,9 @@ export type SqlIntakeOptions = Pick<ReceiverOptions, "lane" | "backoff" | "onFai
  * or version, or an invalid payload, waits `orphanAfter` for a release that accepts it, and its delivery is then dead.
  * Errors that callbacks throw get 20 attempts. It gets no event that is fired from TypeScript.
  *
+ * An event of an older version keeps the fields that its `upgrade` hands to the schema, and those that a publisher's
+ * `alsoAs` declares for that version.
+ *
  * @returns the receiver, to be listed in `createOutbox`
  * @throws {TypeError | RangeError} for an unknown or invalid option
  *
