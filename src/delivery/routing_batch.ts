@@ -32,6 +32,9 @@ export interface RoutingSteps<Event extends Prepared> {
 /**
  * Runs each event's `targets`, `due` and inline receivers, and adds its deliveries, all in the transaction that
  * acknowledges the batch. So an event is routed exactly once.
+ *
+ * On-commit receivers run after that transaction. If one cancels by key, it also reaches the key's later events that
+ * still wait to be routed.
  */
 export async function routeBatch<Event extends Prepared>(ctx: BatchContext, steps: RoutingSteps<Event>): Promise<void> {
   const scope = await ctx.transaction() as TxScope;

@@ -1,5 +1,7 @@
 // Refuses a transaction that was joined with the outbox of a different database. Its events would be stored in the
 // transaction's database, where this outbox never looks for them.
+//
+// PGlite, and an ORM on a `pg` pool of one, cannot be checked while their only connection is in a transaction.
 import type { Core } from "../core.ts";
 import { otherDatabaseError } from "../storage/connection/other_database.ts";
 import type { StorageTransaction } from "../storage/contract/transaction.ts";

@@ -7,6 +7,13 @@
  * 3. Any other field was copied, or read by a branch that may have failed. It is declared if the schema notices a change.
  * 4. Without the undeclared fields, the schema must give the same output.
  *
+ * Some schemas mislead these rules. An undeclared field stays if a preprocessor or `upgrade` reads it by name and passes
+ * on non-objects unchanged. It also stays if a failed branch of a union reads it, `catch` wraps that union, and a
+ * transform drops its result.
+ *
+ * In a union, a record or a copy, a declared field with `catch` can be removed if a transform moves it, and its value is
+ * invalid or the fallback. Receivers then get the same value.
+ *
  * @module
  */
 import { PayloadUndecodable } from "../codec.ts";

@@ -2,6 +2,9 @@
  * A value that is not JSON can make the member of a union fail that declares it. If another member matches, its field
  * looks undeclared, and removing it would lose data.
  *
+ * The check misses such a field behind a preprocessor that copies the object, if the member that declares it would also
+ * reject the value's JSON.
+ *
  * @module
  */
 import { isDate, isInstance } from "../../util/realm.ts";

@@ -1,5 +1,6 @@
 // Finds durable receivers that keep firing each other's events. A receiver that has fired often under one correlation id
 // may only be working through a large fan-out, so the stored causes of its next event decide.
+// A step is an event for which a receiver fires others under the same correlation id.
 
 import type { Core, OutboxSetup } from "../../core.ts";
 import { DEEP_REPEATS, describeCycle, MAX_DEPTH, stepName } from "../../firing/chain.ts";

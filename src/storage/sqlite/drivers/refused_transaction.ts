@@ -4,7 +4,8 @@
  *
  * We cannot see when the application is done, so the stand-in is a transaction whose ROLLBACK removes every obstacle:
  * temporary triggers refuse writes, and a violated deferred foreign key refuses COMMIT. SQLite has no way to give that
- * refusal a message of our own.
+ * refusal a message of our own. The stand-in lacks the application's savepoints, so a nested `db.transaction()` fails
+ * with "no such savepoint".
  */
 import { logger } from "../../../util/log.ts";
 import { nativeTimers } from "../../../util/shared_timer.ts";
