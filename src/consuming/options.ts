@@ -97,6 +97,8 @@ export interface ConsumerOptions<Client = unknown> {
   /**
    * Runs each key's messages one at a time in the order of their arrival, across topics, retries and workers. A parked
    * message holds back the later ones until it is processed or dead, or `unblockMessages` lets them pass. Default false.
+   *
+   * Even without it, a message whose version only a newer release can read holds back its key.
    */
   readonly ordered?: boolean;
   /**

@@ -44,6 +44,10 @@ export interface BatchContext<Client = unknown> {
    * Fails one delivery without affecting the others. Its writes are not rolled back unless you make them in a
    * `savepoint` that throws.
    *
+   * Prefer this to throwing an error that would end or reschedule a delivery. Such an error makes each delivery of the
+   * batch run again alone, which repeats any work outside the transaction. That uses no attempt, unless
+   * `deliverPending` or a single pass was already retrying the delivery.
+   *
    * @param index the event's index in the batch
    * @param error whatever a receiver may throw: `RetryAfter`, `PermanentFailure`, `NotYet`, `NoLongerNeeded` or any
    * other error

@@ -54,6 +54,9 @@ export interface ReceiverOptions<Payload = any> {
   /**
    * How long an attempt may run. `null` removes the limit, also from `ctx.transaction()`: if the host disappears, its
    * locks remain until the server detects the dead connection. Default: the outbox's setting.
+   *
+   * Waiting for a free connection of the storage's own pool does not count. During a database outage,
+   * `ctx.transaction()` waits for up to this long.
    */
   readonly timeout?: Duration | null;
   /**

@@ -20,6 +20,15 @@ export interface TaskMessage {
 /**
  * A queue for deliveries with `site: "task"`. The relay waits for `enqueue` until it settles, the receiver's lease
  * duration has passed, or a worker has taken the delivery.
+ *
+ * The relay enqueues a waiting delivery again only if its message may be lost:
+ *
+ * - A worker has taken a later message of its receiver. A queue that is far from first in, first out therefore gets
+ *   duplicates.
+ * - It is its receiver's oldest, and workers take none. This detects a queue that has lost everything.
+ *
+ * In both cases it first waits about as long as the delivery has been due, but at least one lease and at most 16. A
+ * crashed worker's delivery is enqueued again after one lease. A failure to enqueue uses no attempt.
  */
 export interface TaskBackend {
   /**

@@ -22,7 +22,10 @@ export interface DecodedMessage {
 
 /** The second argument of a {@linkcode MessageDecoder}. */
 export interface DecodeContext {
-  /** Parses JSON like `JSON.parse`, but returns a number that would be rounded as its source text. */
+  /**
+   * Parses JSON like `JSON.parse`, but returns a number that would be rounded as its source text. The handler gets that
+   * text even if its event has no schema.
+   */
   // deno-lint-ignore no-explicit-any -- as for JSON.parse
   readonly parseJson: (json: Uint8Array | string) => any;
 }

@@ -39,6 +39,9 @@ export interface RedisSubscriptionOptions {
  * workers. A new group starts at the beginning of the stream. A message is acknowledged after its outcome commits.
  * Other workers claim a crashed worker's messages with `XAUTOCLAIM`. Requires Redis 6.2 or newer.
  *
+ * It logs an error if another program trims messages that it has not handled. Redis 6.2 does not count unread messages,
+ * so there they cause only a warning, and none before the group's first message.
+ *
  * @param connect opens a connection. Called once per topic for blocking reads, once for other commands, and again after
  * a failure
  * @throws {TypeError | RangeError} for an unknown option, or one of the wrong type or out of range
