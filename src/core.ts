@@ -108,8 +108,8 @@ export interface Outbox<Client = unknown> extends AsyncDisposable {
    * receivers and eager attempts, unless the setting `afterCommit` leaves them in the background.
    *
    * Inside another transaction, it takes a second connection and commits separately. Pass `tx` on instead. Such a call
-   * is rejected after 10 seconds if it waits for a lock of the outer transaction, and after 15 if such calls exhaust the
-   * pool. To find it among the waiting sessions, owed sets its `application_name` on Postgres. On MySQL it reads
+   * is rejected after 10 seconds if it waits for a lock of the outer transaction, and after 15 if such calls exhaust
+   * the pool. To find it among the waiting sessions, owed sets its `application_name` on Postgres. On MySQL it reads
    * `performance_schema`; without that privilege, the call fails after `innodb_lock_wait_timeout`.
    *
    * @throws whatever the work throws, or the veto of an inline receiver even if the work caught it
