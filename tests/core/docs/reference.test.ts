@@ -47,6 +47,8 @@ describe("docs/reference/configuration.md", () => {
     runRelay: "RunRelayOptions",
     deliverPending: "DeliverPendingOptions",
     resetOutbox: "ResetOutboxOptions",
+    publish: "PublishOptions",
+    consumer: "ConsumerOptions",
     postgresStorage: "PostgresStorageOptions",
     mysqlStorage: "MysqlStorageOptions",
     libsqlStorage: "LibsqlStorageOptions",
