@@ -32,7 +32,8 @@ export interface ResetOutboxOptions {
  * It refuses tables that were used outside a test, as those in `.env` may be. Test files that share the tables must not
  * run in parallel, as they do by default under Vitest, Jest and `node --test`.
  *
- * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`.
+ * End the test's transactions first, because an open one can block it, and await its calls of `deliverPending`. It
+ * does not wait for workers in other processes, or for consumers that were made with `storage` instead of `outbox`.
  *
  * @throws {Error} unless it runs under `deno test`, `bun test`, `node --test`, Vitest or Jest with a `NODE_ENV` other
  * than `production`, or `allowOutsideTests` is set
