@@ -52,13 +52,17 @@ export function formatTimeline(
 
 /** Formats a consumed message's state and failed attempts. */
 export function formatMessageTimeline(message: ShownMessage, width?: number): string[] {
-  const { consumer, messageId, topic, status, attempts, lastError, failures } = message;
+  const { consumer, messageId, topic, state, attempts, lastError, failures, waiting, nextAttemptAt, blocks } = message;
+  const behind = waiting?.behind === undefined ? "" : ` (message ${shellWord(waiting.behind)})`;
+  const next = nextAttemptAt ? [{ at: nextAttemptAt, text: `${shellWord(consumer)} next attempt is due` }] : [];
   return [
-    `${shellWord(consumer)}: message ${shellWord(messageId)} of ${topic} is ${status} (${
+    `${shellWord(consumer)}: message ${shellWord(messageId)} of ${topic} is ${state === "gap" ? "a gap" : state} (${
       pluralize(attempts, "attempt", "attempts")
     })`,
-    ...lastError === null || status === "processed" ? [] : escapedLines(lastError).map((line) => `  ${line}`),
-    ...linesOf(failureEntries(shellWord(consumer), failures), width),
+    ...lastError === null || state === "processed" ? [] : escapedLines(lastError).map((line) => `  ${line}`),
+    ...waiting ? [`  waiting: ${waiting.message}${behind}`] : [],
+    ...blocks > 0 ? [`  it blocks ${pluralize(blocks, "later message", "later messages")} of its key`] : [],
+    ...linesOf([...failureEntries(shellWord(consumer), failures), ...next], width),
     ...payloadOf(message),
   ];
 }

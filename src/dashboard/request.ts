@@ -7,7 +7,7 @@ const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
 const TOO_LARGE = "The form is too large. Shorten its text.";
 
 /** Pages whose query is typed by hand, and is therefore trimmed. */
-const FILTERED_PAGES = ["events", "deliveries", "targets", "erase"];
+const FILTERED_PAGES = ["events", "deliveries", "messages", "targets", "erase"];
 /** Outer whitespace, also inside quotes. */
 const PADDED = /^"*\s|\s"*$/;
 

@@ -24,16 +24,24 @@ import {
 } from "../ui/components.ts";
 import { formatCount, plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
+import { messageLink } from "../ui/message_actions.ts";
 
 /** Failed deliveries, parked messages and dead ones, grouped by error. */
 export async function failuresPage(context: PageContext): Promise<Page> {
-  const [deliveries, messages] = await Promise.all([deliveryErrors(context.core), messageErrors(context.core.storage)]);
+  const { core } = context;
+  const [deliveries, messages] = await Promise.all([
+    deliveryErrors(core),
+    messageErrors(core.storage, MAX_GROUPED_ROWS, core.clock.now()),
+  ]);
   return {
     title: "Failures",
     section: "failures",
     kind: "live",
     subtitle: "Failed deliveries, parked messages and dead ones, grouped by error.",
-    body: [card("Receivers", deliveryGroups(context, deliveries)), card("Consumers", messageGroups(context, messages))],
+    body: [
+      card("Receivers", deliveryGroups(context, deliveries)),
+      card("Consumers", messageGroups(context, messages), link("All messages", "messages")),
+    ],
   };
 }
 
@@ -73,19 +81,25 @@ export function deliveryGroups(context: PageContext, { groups, omitted, isPartia
 function messageGroups(context: PageContext, { groups, omitted, isPartial }: ErrorGroups): Content {
   if (groups.length === 0) return empty("No failures", "No parked or dead messages were found in this database.");
   const items = groups.map((group) => {
-    const { owner: consumer, status, fingerprint, examples } = group;
+    const { owner: consumer, fingerprint, examples } = group;
+    // The query reports a message that awaits a retry as "failed", like a delivery, but its status is "parked".
+    const status = group.status === "failed" ? "parked" : "dead";
+    const selection = { consumer, fingerprint };
     return groupItem(context, group, {
       id: `consumer ${consumer}`,
-      // The query reports a message that awaits a retry as "failed", like a delivery, but its status is "parked".
-      heading: [badge(status === "failed" ? "parked" : status), consumer, muted(sizeOf(group, "message", isPartial))],
+      heading: [
+        badge(status),
+        link(consumer, "messages", { consumer }),
+        link(sizeOf(group, "message", isPartial), "messages", { ...selection, status }),
+      ],
       actions: [
-        link("Inspect", "message", { id: examples[0] }),
-        status === "dead" && [
-          actionButton(context, "Discard", "discard", { consumer, fingerprint }),
-          actionButton(context, "Requeue", "replay", { consumer, fingerprint }),
+        messageLink({ consumer, messageId: examples[0]! }, "Inspect"),
+        status === "parked" ? actionButton(context, "Retry now", "retryMessages", selection) : [
+          actionButton(context, "Discard", "discard", selection),
+          actionButton(context, "Requeue", "replay", selection),
         ],
       ],
-      examples: examples.map((id) => link(code(id), "message", { id })),
+      examples: examples.map((messageId) => messageLink({ consumer, messageId })),
     });
   });
   const caveat = isPartial && partialNote("parked messages", "dead", code(owedCommand("messages dead")));

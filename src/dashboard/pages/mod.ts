@@ -6,6 +6,7 @@ import { eventPage } from "./event.ts";
 import { failuresPage } from "./failures.ts";
 import { flowPage } from "./flow.ts";
 import { messagePage } from "./message.ts";
+import { messagesPage } from "./messages.ts";
 import { overviewPage } from "./overview.ts";
 import { receiverPage } from "./receiver.ts";
 import { eventsPage } from "./search.ts";
@@ -22,6 +23,7 @@ export const PAGES: Readonly<Record<string, (context: PageContext) => Promise<Pa
   targets: targetsPage,
   events: eventsPage,
   event: eventPage,
+  messages: messagesPage,
   message: messagePage,
   flow: flowPage,
   workers: workersPage,

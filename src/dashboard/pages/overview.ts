@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { recentActivity } from "../../operations/summaries/activity.ts";
-import { countFailedMessages } from "../../operations/summaries/errors.ts";
+import { countMessages } from "../../operations/messages/list_messages.ts";
 import { summarizeReceivers, withGaps } from "../../operations/summaries/receivers.ts";
 import { listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
@@ -8,6 +8,7 @@ import { backlogStats, countLink, gapBanner, obstacleBanners, oldestAge, pauseBa
 import { blockedKeyBanners } from "../ui/blocked_keys.ts";
 import { activityCharts, chartPeriodOf, sparkline } from "../ui/charts.ts";
 import { badge, card, empty, link, table } from "../ui/components.ts";
+import { blockedConsumerBanners, consumersTable, unprocessedLink } from "../ui/consumers.ts";
 import { plural } from "../ui/format.ts";
 import type { Page } from "../ui/layout.ts";
 import { currentGapReports } from "../../operations/missed/report.ts";
@@ -27,10 +28,10 @@ const COLUMNS = {
 export async function overviewPage(context: PageContext): Promise<Page> {
   const { outbox, core, nowMs, fields } = context;
   const period = chartPeriodOf(context);
-  const [activity, receivers, failedMessages, workers, gaps] = await Promise.all([
+  const [activity, receivers, consumers, workers, gaps] = await Promise.all([
     recentActivity(core.storage, nowMs, period),
     summarizeReceivers(core, nowMs),
-    countFailedMessages(core.storage),
+    countMessages(outbox),
     listWorkers(outbox),
     currentGapReports(core),
   ]);
@@ -60,7 +61,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       unhealthy.length === 0
         ? "No receiver needs attention."
         : `${plural(unhealthy.length, "receiver")} ${unhealthy.length === 1 ? "needs" : "need"} attention.`,
-      failedMessages > 0 && link(plural(failedMessages, "parked or dead message"), "failures"),
+      unprocessedLink(consumers),
     ],
     body: [
       lost > 0 && html`
@@ -72,6 +73,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       backlogStats(context, receivers),
       pauseBanners(context, receivers),
       await blockedKeyBanners(context, receivers),
+      await blockedConsumerBanners(context, consumers),
       await obstacleBanners(context, receivers),
       gaps.map(gapBanner),
       activityCharts(activity, "overview"),
@@ -79,6 +81,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
         "Receivers",
         rows.length > 0 ? table(COLUMNS, rows) : empty("No durable receivers", "List them in createOutbox."),
       ),
+      consumersTable(consumers),
     ],
   };
 }

@@ -49,9 +49,9 @@ export function payloadText(payload: ShownPayload, owner: CommandArgument): Cont
   ];
 }
 
-/** An event's payload, on its own page or on that of one of its deliveries. */
-export function payloadCard(payload: ShownPayload, eventId: string): Html {
-  return card("Payload", html`<div class="padded stack">${payloadText(payload, eventId)}</div>`);
+/** The payload on the page of an event, a delivery or a message. */
+export function payloadCard(payload: ShownPayload, owner: CommandArgument): Html {
+  return card("Payload", html`<div class="padded stack">${payloadText(payload, owner)}</div>`);
 }
 
 function trace(id: string, text: string): Content {

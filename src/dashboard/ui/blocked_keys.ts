@@ -1,12 +1,27 @@
-// The banners that say that an ordering key is held up, and lead to the cause.
+// The banners and the card that say that an ordering key is held up, and lead to the cause.
 import { html } from "hono/html";
 import type { DeliveryDetail } from "../../operations/inspect/show_delivery.ts";
-import { MAX_LISTED_KEYS } from "../../operations/monitor/health.ts";
 import { type BlockedKey, causesOfBlockedKeys } from "../../operations/summaries/blocked_keys.ts";
-import type { ReceiverSummary } from "../../operations/summaries/receivers.ts";
+import { MAX_COUNTED_KEYS, type ReceiverSummary } from "../../operations/summaries/receivers.ts";
+import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import { currentUrl, type PageContext } from "../request.ts";
-import { actionButton, code, type Content, deliveryLink, type Html, link } from "./components.ts";
-import { plural } from "./format.ts";
+import {
+  actionButton,
+  card,
+  code,
+  type Content,
+  deliveryLink,
+  type Html,
+  link,
+  muted,
+  note,
+  table,
+} from "./components.ts";
+import { formatCount, plural } from "./format.ts";
+
+const KEYS_IN_BANNER = 3;
+const KEYS_IN_CARD = 10;
+const MAX_LINKED_DELIVERIES = 3;
 
 /** One banner for each receiver whose deliveries wait behind a dead one. */
 export async function blockedKeyBanners(
@@ -17,25 +32,55 @@ export async function blockedKeyBanners(
   for (const summary of receivers) {
     const { receiverKey, blocked } = summary;
     if (blocked === null) continue;
-    const causes = await causesOfBlockedKeys(core, summary);
-    const named = causes.map((cause, index) => [index > 0 && ", ", code(cause.key), linkToCause(receiverKey, cause)]);
+    const causes = await causesOfBlockedKeys(core, summary, KEYS_IN_BANNER);
+    const named = causes.map((cause, index) => [index > 0 && ", ", code(cause.key), describeCause(cause)]);
     const hasMore = blocked.first.length > causes.length;
-    // A key counts once for each of its targets. On SQLite and MySQL, those can fill the list and hide other keys.
-    const isPartial = hasMore || blocked.keys > MAX_LISTED_KEYS;
-    const perTarget = blocked.first.length < Math.min(blocked.keys, MAX_LISTED_KEYS) ? ", counting each target" : "";
+    // On SQLite and MySQL, the targets of a few keys can fill the list and hide other keys.
+    const isPartial = hasMore || blocked.keys > MAX_COUNTED_KEYS;
     const end = isPartial ? `, and ${hasMore ? "more" : "possibly more"}.` : ".";
-    const text = [` has ${plural(blocked.keys, "blocked key")}${perTarget}: `, named, end];
+    const text = [` has ${blockedCount(blocked)}: `, named, end];
     const more = isPartial && fields.page !== "receiver" && link("See receiver", "receiver", { key: receiverKey });
     banners.push(html`<div class="banner bad"><p><strong>${receiverKey}</strong>${text}</p>${more}</div>`);
   }
   return banners;
 }
 
+/** The first of the keys that a receiver's banner counts, with their repairs. */
+export async function blockedKeysCard(context: PageContext, summary: ReceiverSummary): Promise<Content> {
+  const { receiverKey: receiver, blocked } = summary;
+  if (blocked === null) return null;
+  const causes = await causesOfBlockedKeys(context.core, summary, KEYS_IN_CARD);
+  const rows = causes.map(({ key, deadDeliveryIds }) => [
+    link(code(key), "deliveries", { receiver, key }),
+    deliveryLinks(deadDeliveryIds),
+    actionButton(context, "Unblock", "unblock", { receiver, key }),
+  ]);
+  const isPartial = blocked.first.length > rows.length || blocked.keys > MAX_COUNTED_KEYS;
+  return card("Blocked keys", [
+    table({ Key: "", "Blocked by": "", Action: "number" }, rows),
+    isPartial && note(`These are the first ${rows.length}.`),
+  ], muted(blockedCount(blocked)));
+}
+
+/** `outboxHealth` counts a key once for each of its targets, so that number is given too if it differs. */
+function blockedCount({ keys, first }: BlockedKeys): string {
+  const counted = plural(keys, "blocked key");
+  if (first.length === Math.min(keys, MAX_COUNTED_KEYS)) return counted;
+  if (keys > MAX_COUNTED_KEYS) return `${counted}, counting each target`;
+  return `${plural(first.length, "blocked key")} (${formatCount(keys)} counting each target)`;
+}
+
 /** Of several dead deliveries, only some may have work behind them, so none is singled out. */
-function linkToCause(receiver: string, { key, deadDeliveryIds: ids }: BlockedKey): Content {
+function describeCause({ deadDeliveryIds: ids }: BlockedKey): Content {
   if (ids.length === 0) return null;
   if (ids.length === 1) return [" waits behind ", deliveryLink(ids[0]!, `dead delivery ${ids[0]}`)];
-  return [" is blocked by ", link(`${ids.length} dead deliveries`, "deliveries", { receiver, key, status: "dead" })];
+  return [` is blocked by ${ids.length} dead deliveries (`, deliveryLinks(ids), ")"];
+}
+
+/** Links to each, because a list of the key's dead deliveries also has those that an operator has skipped. */
+function deliveryLinks(ids: readonly string[]): Content {
+  const links = ids.slice(0, MAX_LINKED_DELIVERIES).map((id, index) => [index > 0 && ", ", deliveryLink(id)]);
+  return [links, ids.length > links.length && ` and ${formatCount(ids.length - links.length)} more`];
 }
 
 /** Says that a delivery holds up its key, or which dead delivery holds it up. */

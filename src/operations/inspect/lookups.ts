@@ -4,6 +4,7 @@ import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { timeOfId } from "../../util/uuid.ts";
 import { eventLogQueries } from "../../storage/sql/queries/event_log.ts";
 import { lookupQueries } from "./lookup_queries.ts";
+import { inboxQueries, type OwedState } from "../messages/inbox_queries.ts";
 import { messageQueries } from "../messages/queries.ts";
 import { checkQueries } from "../checks/queries.ts";
 import { monitorQueries } from "../monitor/queries.ts";
@@ -37,16 +38,18 @@ export async function unknownIds(
   };
 }
 
-/** Returns the ids that match no message of this kind of these consumers (default: all). */
+/** Returns the ids that match no message of this kind of these consumers and, if it is owed, in these states. */
 export async function unknownMessageIds(
   outbox: Outbox,
-  kind: "dead" | "gaps" | "blocking",
+  kind: "dead" | "gaps" | "blocking" | "owed",
   messageIds: readonly string[],
   consumers?: readonly string[],
+  states?: readonly OwedState[],
 ): Promise<string[]> {
   if (messageIds.length === 0) return [];
-  const messages = coreOf(outbox, "look up messages").storage.queries(messageQueries);
-  const filter = { consumers, messageIds, limit: MAX_MESSAGE_ROWS };
+  const { storage } = coreOf(outbox, "look up messages");
+  const messages = { ...storage.queries(messageQueries), ...storage.queries(inboxQueries) };
+  const filter = { consumers, messageIds, states, limit: MAX_MESSAGE_ROWS };
   const rows = await messages[kind](filter);
   const found = new Set(rows.map(({ messageId }) => messageId));
   return messageIds.filter((id) => !found.has(id));

@@ -156,15 +156,19 @@ export async function maskBlockedKeys(
  * which part of it is private.
  *
  * @param readContent loads the body and headers, and is called only if the topic has private fields
+ * @param privateEvents one for all messages of a list, which saves a query for each
  */
 export async function maskMessageKey(
   core: OutboxSetup,
   message: InboxMessage,
   readContent?: () => Promise<Pick<KeptMessage, "body" | "headers"> | null | undefined>,
+  privateEvents: PrivateEvents = new PrivateEvents(core),
 ): Promise<string | null> {
-  if (message.key === null || !await new PrivateEvents(core).includesTopic(message.topic)) return message.key;
+  if (message.key === null || !await privateEvents.includesTopic(message.topic)) return message.key;
   const content = await readContent?.();
-  const mask = content ? maskOfMessage(core, { ...message, ...content }) : () => REDACTED;
+  const mask = content
+    ? maskOfMessage(core, { ...message, ...content }, await privateEvents.hasUnknownFields(message.topic))
+    : () => REDACTED;
   return maskField(mask, message.key, "key", messageReference(message));
 }
 
@@ -193,10 +197,12 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
   }
 }
 
-function maskOfMessage(core: AppSetup, message: KeptMessage): Mask {
+function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
   const { topic, messageId: id, key, headers, body } = message;
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
-  return isUnreadable(envelope) ? HIDE_ALL : maskOfPayload(envelope.payload, messagePayload(core, message));
+  return isUnreadable(envelope)
+    ? HIDE_ALL
+    : maskOfPayload(envelope.payload, messagePayload(core, message, hasUnknownFields));
 }
 
 /** Hides each value that a payload holds more often than it shows. A withheld payload shows none. */

@@ -1,5 +1,6 @@
 // Tells which events have private fields. For an event that is not declared here, other processes have recorded that.
 import type { OutboxSetup } from "../../core.ts";
+import type { AnyEventDefinition } from "../../declaration/event.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
@@ -31,8 +32,18 @@ export class PrivateEvents {
 
   /** Whether the messages of a topic have private fields. */
   async includesTopic(topic: string): Promise<boolean> {
-    return eventsOfTopic(this.#core, topic).some((event) => event.private.length > 0) ||
-      (await this.#undeclared()).some(({ name, topics }) => name === topic || topics.includes(topic));
+    return this.#declaredFor(topic).length > 0 || await this.hasUnknownFields(topic);
+  }
+
+  /**
+   * Whether a process has recorded private fields for a topic that no declaration here has. A consumer may declare
+   * them although the publisher does not, or the other way round.
+   */
+  async hasUnknownFields(topic: string): Promise<boolean> {
+    const declared = this.#declaredFor(topic);
+    return privateEventsIn(await this.#declarations()).some(({ name, topics }) =>
+      (name === topic || topics.includes(topic)) && !declared.some((event) => event.name === name)
+    );
   }
 
   /** Whether a receiver may get an event with private fields. One that is not listed here may get any event. */
@@ -46,6 +57,10 @@ export class PrivateEvents {
   /** The same, but also true if the receiver is not listed here, because its events may not be recorded yet. */
   async needsLookup(receiverKey: string): Promise<boolean> {
     return !this.#core.registry.receivers.has(receiverKey) || await this.mayReach(receiverKey);
+  }
+
+  #declaredFor(topic: string): AnyEventDefinition[] {
+    return eventsOfTopic(this.#core, topic).filter((event) => event.private.length > 0);
   }
 
   async #undeclared(): Promise<PrivateEvent[]> {

@@ -44,12 +44,19 @@ function redactedPayload(definition: AnyEventDefinition, version: number, read: 
   }
 }
 
-/** Redacts a stored message's payload. If it has no envelope, returns its text, unless its event has private fields. */
-export function messagePayload(core: AppSetup, message: KeptMessage): ShownPayload {
+/**
+ * Redacts a stored message's payload. If it has no envelope, returns its text, unless its event has private fields.
+ *
+ * @param hasUnknownFields from `PrivateEvents`
+ */
+export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownFields?: boolean): ShownPayload {
   const { topic, messageId: id, key, headers, body } = message;
   const events = eventsOfTopic(core, topic);
   if (!events[0]) {
     return { withheld: `no event declared here has the topic "${topic}", so its private fields are unknown` };
+  }
+  if (hasUnknownFields) {
+    return { withheld: `another process has declared private fields for the topic "${topic}" that are unknown here` };
   }
   const paths = events.flatMap((event) => event.private ?? []);
   // The sender chose the shape, so a private field may be at any depth.

@@ -2,11 +2,17 @@ import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import type { DeadReason } from "../../storage/contract/inbox.ts";
 import { type DeadMessageRecord, messageQueries } from "./queries.ts";
-import { fingerprintOf } from "../shared/fingerprint.ts";
 import { Groups, type RowGroup } from "../shared/groups.ts";
 import { advanceStalledKeys } from "./advance_key.ts";
 import { shownError } from "../shared/shown_error.ts";
-import { changeAll, filterOf, messagePages, type MessageSelection, SELECTION } from "./message_selection.ts";
+import {
+  changeAll,
+  filterOf,
+  messagePages,
+  type MessageSelection,
+  type OnSelected,
+  SELECTION,
+} from "./message_selection.ts";
 import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
 import { maskMessageKey } from "../inspect/masks.ts";
 
@@ -81,7 +87,7 @@ export interface DiscardMessagesOptions extends ReplayMessagesOptions {}
 export async function deadMessages(outbox: Outbox, options: DeadMessagesOptions = {}): Promise<DeadMessageGroup[]> {
   const what = "list dead messages";
   const core = coreOf(outbox, what);
-  const filter = filterOf(options, [...SELECTION, "reasons"], what);
+  const filter = await filterOf(core, options, [...SELECTION, "reasons"], what);
   const groups = new Groups<DeadMessageRecord>(
     ({ consumer, topic, reason }) => [consumer, topic, reason],
     ({ diedAt }) => diedAt,
@@ -138,27 +144,21 @@ export async function discardMessages(outbox: Outbox, options: DiscardMessagesOp
   return await changeDeadMessages(outbox, "discard", options);
 }
 
-/**
- * Replays or discards dead messages, optionally only those whose error has a fingerprint. Returns their number.
- *
- * @param onSelected receives each page of rows before it is changed or counted
- */
+/** Replays or discards dead messages. Returns their number. */
 export async function changeDeadMessages(
   outbox: Outbox,
   action: "replay" | "discard",
   options: ReplayMessagesOptions,
-  fingerprint?: string,
-  onSelected: (rows: readonly DeadMessageRecord[]) => void = () => {},
+  onSelected?: OnSelected,
 ): Promise<number> {
   const what = `${action} messages`;
   const core = coreOf(outbox, what);
   const messages = core.storage.queries(messageQueries);
-  const filter = filterOf(options, [...SELECTION, "reasons", "limit", "dryRun"], what);
+  const filter = await filterOf(core, options, [...SELECTION, "reasons", "limit", "dryRun"], what);
   const count = await changeAll<DeadMessageRecord>(core, filter, options, {
     fetchPage: (next) => messages.dead(next),
-    matches: ({ error }) => fingerprint === undefined || fingerprintOf(error) === fingerprint,
     onSelected,
-    change: (ids) => messages[action](ids, core.clock.now()),
+    change: (rows) => messages[action](rows.map(({ id }) => id), core.clock.now()),
   }, what);
   // The messages of an ordered consumer come back as waiting ones, so that each key's run in their order.
   if (action === "replay" && count > 0 && !options.dryRun) await advanceStalledKeys(core);

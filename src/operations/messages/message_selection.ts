@@ -1,11 +1,15 @@
 import type { OutboxSetup } from "../../core.ts";
-import { requireCallable, requireFlag, show } from "../../util/validation.ts";
+import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
-import { type Instant, type InstantLike, instantOf } from "../../util/instant.ts";
+import type { Instant, InstantLike } from "../../util/instant.ts";
+import { storedName } from "../../messaging/names.ts";
 import { DEAD_REASONS, type DeadReason } from "../../storage/contract/inbox.ts";
 import type { MessageFilter } from "./queries.ts";
 import type { Progress } from "../../util/progress.ts";
-import { BATCH_ROWS, pagesOf, requireLimit, requireValidOptions } from "../shared/filters.ts";
+import { boundOf, passesErrorFilters } from "../inspect/list_deliveries.ts";
+import { BATCH_ROWS, batchesOf, pagesOf, requireLimit, requireText, requireValidOptions } from "../shared/filters.ts";
+import { requireFingerprint } from "../shared/fingerprint.ts";
+import { unmask } from "../shared/references.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownConsumers } from "../shared/unknown_names.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
@@ -16,7 +20,15 @@ export interface MessageSelection {
   readonly consumers?: readonly string[];
   /** Only these message ids. An empty list means none. */
   readonly messageIds?: readonly string[];
-  /** Only messages that died at or after this time. Gaps use their claim time. */
+  /** Only messages with this key, also as it is shown when masked. */
+  readonly key?: string;
+  /** Only messages that arrived on this topic. */
+  readonly topic?: string;
+  /** Only messages whose last error contains this text, in any case. */
+  readonly error?: string;
+  /** Only messages whose last error has this fingerprint, as the dashboard shows it. */
+  readonly fingerprint?: string;
+  /** Only messages that died at or after this time. Gaps use their claim time, and other messages their arrival. */
   readonly since?: InstantLike;
   /** Only messages that died before this time. */
   readonly until?: InstantLike;
@@ -27,9 +39,20 @@ export interface MessageSelection {
 }
 
 /** The option names of {@linkcode MessageSelection}. */
-export const SELECTION: readonly string[] = ["consumers", "messageIds", "since", "until", "signal", "onProgress"];
+export const SELECTION: readonly string[] = [
+  "consumers",
+  "messageIds",
+  "key",
+  "topic",
+  "error",
+  "fingerprint",
+  "since",
+  "until",
+  "signal",
+  "onProgress",
+];
 
-/** A validated selection. */
+/** A validated selection, without the filters on errors, which the storage cannot apply. */
 export type Selection = Omit<MessageFilter, "limit" | "after">;
 
 /** `id` identifies the row; `consumer` and `messageId` identify the message. */
@@ -37,38 +60,44 @@ interface MessageRow {
   readonly id: string;
   readonly consumer: string;
   readonly messageId: string;
-  /** Set for a gap, which keeps its row id if it becomes a gap again. */
-  readonly claimedAt?: Instant;
+  readonly error: string | null;
 }
+
+/** Receives the messages that are about to be changed or counted. */
+export type OnSelected = (rows: readonly { readonly messageId: string }[]) => void;
 
 function nameOf({ consumer, messageId }: MessageRow): string {
   return JSON.stringify([consumer, messageId]);
 }
 
-interface ChangeOptions extends MessageSelection {
+/** The options of every change. */
+export interface ChangeOptions extends MessageSelection {
   readonly limit?: number;
   readonly dryRun?: boolean;
 }
 
 /** How an operation finds and changes its messages. */
 interface MessageChange<Row> {
+  /** May return more rows than the filter's limit. */
   fetchPage(filter: MessageFilter): Promise<Row[]>;
   /** A filter that the storage cannot apply. */
   readonly matches?: ((row: Row) => boolean) | undefined;
+  /** When a row entered its state, if it keeps its id when it enters that state again; see `Preview.includes`. */
+  changedAt?(row: Row): Instant | undefined;
   /** Receives the rows about to be changed or counted. */
-  onSelected?(rows: readonly Row[]): void;
-  change(ids: readonly string[]): Promise<number>;
+  readonly onSelected?: ((rows: readonly Row[]) => void) | undefined;
+  change(rows: readonly Row[]): Promise<number>;
 }
 
 /**
- * Applies `change` to each page, or only counts in a dry run. Skips messages that die again and reappear under a new
+ * Applies `change` to each batch, or only counts in a dry run. Skips messages that die again and reappear under a new
  * row id.
  */
 export async function changeAll<Row extends MessageRow>(
   core: OutboxSetup,
   filter: Selection,
   options: ChangeOptions,
-  { fetchPage, matches = () => true, onSelected, change }: MessageChange<Row>,
+  { fetchPage, matches = () => true, changedAt, onSelected, change }: MessageChange<Row>,
   what: string,
 ): Promise<number> {
   const { record, confirmed } = scopeOf(options);
@@ -81,28 +110,36 @@ export async function changeAll<Row extends MessageRow>(
   if (limit === 0) return done;
   const seen = new Set<string>();
   for await (const page of messagePages(filter, options, fetchPage)) {
-    const rows = page
-      .filter((row) => matches(row) && !seen.has(nameOf(row)) && (confirmed?.includes(row.id, row.claimedAt) ?? true))
+    const selected = page
+      .filter((row) =>
+        matches(row) && !seen.has(nameOf(row)) && (confirmed?.includes(row.id, changedAt?.(row)) ?? true)
+      )
       .slice(0, limit - seen.size);
-    if (rows.length === 0) continue;
-    for (const row of rows) seen.add(nameOf(row));
-    onSelected?.(rows);
-    const ids = rows.map(({ id }) => id);
-    if (record) ids.forEach(record);
-    done += dryRun ? ids.length : await change(ids);
-    onProgress?.({ done });
+    for (const rows of batchesOf(selected)) {
+      options.signal?.throwIfAborted();
+      for (const row of rows) {
+        seen.add(nameOf(row));
+        record?.(row.id);
+      }
+      onSelected?.(rows);
+      done += dryRun ? rows.length : await change(rows);
+      onProgress?.({ done });
+    }
     if (seen.size >= limit) break;
   }
   return await confirmedCount(core.storage, what, done, options);
 }
 
-/** Pages of rows, in the order of their ids. */
-export function messagePages<Row extends { readonly id: string }>(
+/** Pages of the rows that pass the filters on errors, in the order of their ids. */
+export async function* messagePages<Row extends MessageRow>(
   filter: Selection,
-  { signal }: MessageSelection,
+  options: MessageSelection,
   fetchPage: (filter: MessageFilter) => Promise<Row[]>,
 ): AsyncGenerator<Row[]> {
-  return pagesOf<Row>((last) => fetchPage({ ...filter, after: last?.id, limit: BATCH_ROWS }), signal);
+  const read = (last: Row | undefined): Promise<Row[]> => fetchPage({ ...filter, after: last?.id, limit: BATCH_ROWS });
+  for await (const page of pagesOf(read, options.signal)) {
+    yield page.filter(({ error }) => passesErrorFilters(error, options));
+  }
 }
 
 /**
@@ -110,13 +147,14 @@ export function messagePages<Row extends { readonly id: string }>(
  *
  * @throws {TypeError} naming the option and what is allowed
  */
-export function filterOf(
+export async function filterOf(
+  core: OutboxSetup,
   options: MessageSelection & { readonly reasons?: readonly DeadReason[] },
   allowed: readonly string[],
   what: string,
-): Selection {
+): Promise<Selection> {
   requireValidOptions(options, allowed, what);
-  const { consumers, messageIds, reasons, since, until, onProgress } = options;
+  const { consumers, messageIds, reasons, topic, onProgress } = options;
   requireStrings(consumers, "consumers", what);
   requireStrings(messageIds, "messageIds", what);
   requireStrings(reasons, "reasons", what);
@@ -125,13 +163,15 @@ export function filterOf(
     throw new TypeError(`Cannot ${what}: unknown reason "${reason}", there are ${DEAD_REASONS.join(", ")}`);
   }
   requireCallable(onProgress, what, "onProgress");
-  return {
-    consumers,
-    messageIds,
-    reasons,
-    since: since === undefined ? undefined : instantOf(since, "the option since"),
-    until: until === undefined ? undefined : instantOf(until, "the option until"),
-  };
+  requireText(topic, what, "topic");
+  requireText(options.error, what, "error");
+  // It would match every message.
+  if (options.error === "") throw new TypeError(`Cannot ${what}: error must not be empty`);
+  requireFingerprint(options.fingerprint, what);
+  const [since, until] = (["since", "until"] as const).map((name) => boundOf(options[name], name));
+  const { key } = await unmask(core, { key: options.key }, what);
+  if (key !== undefined) requireName(storedName(key) ?? key, what, "key");
+  return { consumers, messageIds, reasons, key: storedName(key), topic, since, until };
 }
 
 function requireStrings(list: unknown, option: string, what: string): void {

@@ -17,13 +17,15 @@ import { messageColumns } from "../../storage/sql/message_columns.ts";
 import { hasNoLiveLease, isGap } from "../../storage/sql/fragments.ts";
 import type { Dialect } from "../../storage/sql/dialect.ts";
 
-/** Selects dead messages or gaps. Omitted fields match everything. */
+/** Selects messages. Omitted fields match everything. */
 export interface MessageFilter {
   /** Only these consumers. */
   readonly consumers?: readonly string[] | undefined;
   /** Only these message ids. */
   readonly messageIds?: readonly string[] | undefined;
-  /** Only these dead reasons. Ignored for gaps. */
+  readonly key?: string | undefined;
+  readonly topic?: string | undefined;
+  /** Only these dead reasons. Ignored for other messages. */
   readonly reasons?: readonly DeadReason[] | undefined;
   /** Only messages that died (for gaps: were claimed) at or after this time. */
   readonly since?: Instant | undefined;
@@ -33,7 +35,12 @@ export interface MessageFilter {
   readonly after?: string | undefined;
   /** Maximum number of rows, ordered by id. */
   readonly limit: number;
+  /** Starts with the highest id. */
+  readonly isNewestFirst?: boolean;
 }
+
+/** What a message keeps until it is processed. */
+export type MessageContent = Pick<KeptMessage, "body" | "headers">;
 
 /** A dead message, without its body. */
 export interface DeadMessageRecord extends InboxMessage {
@@ -60,6 +67,8 @@ export interface GapRecord extends InboxMessage {
   readonly id: string;
   /** Attempts recorded before this claim. */
   readonly attempts: number;
+  /** `Type: message` of the failure of an earlier attempt, or null. */
+  readonly error: string | null;
   /** The worker that claimed it. */
   readonly claimedBy: string;
   /** When it was claimed. */
@@ -122,9 +131,8 @@ export function messageQueries(runner: Runner) {
           select ${columns}
           from ${db.inKeyOrder("dead_messages", "message")}
             and ${when(filter.reasons, (reasons) => db.isOneOf("message.reason", reasons))}
-            and ${matchesFilter(db, "message", "died_at", filter)}
-          order by message.id
-          limit ${filter.limit}`,
+            and ${matchesFilter(db, "message.died_at", filter)}
+          ${pageOf(filter)}`,
         columns: {
           id: text("message.id"),
           ...messageColumns("message"),
@@ -138,20 +146,8 @@ export function messageQueries(runner: Runner) {
     },
 
     /** The body and headers of the dead message with this row id; null if it is gone or has no body. */
-    async deadContent(id: string): Promise<Pick<KeptMessage, "body" | "headers"> | null> {
-      if (!isDeliveryId(id)) return null;
-      const [content] = await new Reader(runner, "read a dead message").rows({
-        sql: (columns) =>
-          sql`
-          select ${columns}
-          from ${db.table("dead_messages")} message
-          where message.id = ${db.rowId(id)} and message.body is not null`,
-        columns: {
-          body: mapped(text(db.hex("message.body")), (hex) => Buffer.from(hex, "hex")),
-          headers: json<KeptMessage["headers"]>("coalesce(message.headers, '{}')"),
-        },
-      });
-      return content ?? null;
+    deadContent(id: string): Promise<MessageContent | null> {
+      return contentOf(runner, "dead_messages", id);
     },
 
     /** Parks dead messages with attempts reset: due now or, if they block their key, waiting. Returns the count. */
@@ -172,13 +168,13 @@ export function messageQueries(runner: Runner) {
           select ${columns}
           from ${db.owedMessages}
             and ${isGap(db, "message", now)}
-            and ${matchesFilter(db, "message", "claimed_at", filter)}
-          order by message.id
-          limit ${filter.limit}`,
+            and ${matchesFilter(db, "message.claimed_at", filter)}
+          ${pageOf(filter)}`,
         columns: {
           id: text("message.id"),
           ...messageColumns("message"),
           attempts: integer("message.attempts"),
+          error: nullable(text("message.last_error")),
           claimedBy: text("message.claimed_by"),
           claimedAt: instant("message.claimed_at"),
           lapsedAt: instant("coalesce(message.leased_until, message.claimed_at)"),
@@ -292,12 +288,41 @@ export function messageQueries(runner: Runner) {
   };
 }
 
-/** Whether a message matches a filter and follows its cursor. `since` and `until` apply to `timeColumn`. */
-function matchesFilter(db: Dialect, message: string, timeColumn: "died_at" | "claimed_at", filter: MessageFilter): Sql {
-  const time = raw(`${message}.${timeColumn}`);
-  return sql`${when(filter.consumers, (consumers) => db.isOneOf(`${message}.consumer`, consumers))}
-    and ${when(filter.messageIds, (ids) => db.isOneOf(`${message}.message_id`, ids))}
-    and ${when(filter.since, (since) => sql`${time} >= ${since}`)}
-    and ${when(filter.until, (until) => sql`${time} < ${until}`)}
-    and ${raw(message)}.id > ${db.rowId(idCursor(filter.after ?? "0"))}`;
+/** Whether the row `message` matches a filter and follows its cursor. `since` and `until` apply to `time`. */
+export function matchesFilter(db: Dialect, time: string | Sql, filter: Omit<MessageFilter, "limit">): Sql {
+  const follows = raw(filter.isNewestFirst ? "<" : ">");
+  return sql`${when(filter.consumers, (consumers) => db.isOneOf("message.consumer", consumers))}
+    and ${when(filter.messageIds, (ids) => db.isOneOf("message.message_id", ids))}
+    and ${when(filter.key, (key) => sql`message.key = ${key}`)}
+    and ${when(filter.topic, (topic) => sql`message.topic = ${topic}`)}
+    and ${when(filter.since, (since) => sql`${raw(time)} >= ${since}`)}
+    and ${when(filter.until, (until) => sql`${raw(time)} < ${until}`)}
+    and ${when(filter.after, (id) => sql`message.id ${follows} ${db.rowId(idCursor(id))}`)}`;
+}
+
+/** The order and limit of a filter's page. */
+export function pageOf({ isNewestFirst, limit }: MessageFilter): Sql {
+  return sql`order by message.id ${raw(isNewestFirst ? "desc" : "asc")} limit ${limit}`;
+}
+
+/** Reads the body and headers of a row; null if it is gone or has no body. */
+export async function contentOf(
+  runner: Runner,
+  table: "inbox" | "dead_messages",
+  id: string,
+): Promise<MessageContent | null> {
+  if (!isDeliveryId(id)) return null;
+  const db = runner.dialect;
+  const [content] = await new Reader(runner, "read a message").rows({
+    sql: (columns) =>
+      sql`
+        select ${columns}
+        from ${db.table(table)} message
+        where message.id = ${db.rowId(id)} and message.body is not null`,
+    columns: {
+      body: mapped(text(db.hex("message.body")), (hex) => Buffer.from(hex, "hex")),
+      headers: json<KeptMessage["headers"]>("coalesce(message.headers, '{}')"),
+    },
+  });
+  return content ?? null;
 }

@@ -65,12 +65,13 @@ export async function reconcileMessages(
   options: ReconcileMessagesOptions = {},
 ): Promise<Reconciled> {
   const core = coreOf(outbox, "reconcile messages");
-  const filter = filterOf(options, [...SELECTION, "limit", "dryRun"], "reconcile messages");
+  const filter = await filterOf(core, options, [...SELECTION, "limit", "dryRun"], "reconcile messages");
   const rows: GapRecord[] = [];
   const reconciled = await changeAll<GapRecord>(core, filter, options, {
     fetchPage: (next) => core.storage.queries(messageQueries).gaps(next, core.clock.now()),
     onSelected: (page) => rows.push(...page.slice(0, SHOWN_GAPS - rows.length)),
-    change: (ids) => core.storage.queries(messageQueries).reconcile(ids, core.clock.now()),
+    changedAt: ({ claimedAt }) => claimedAt,
+    change: (gaps) => core.storage.queries(messageQueries).reconcile(gaps.map(({ id }) => id), core.clock.now()),
   }, "reconcile messages");
   const gaps = await Array.fromAsync(rows, async (row) => shown({ ...row, key: await maskMessageKey(core, row) }));
   return { reconciled, gaps };

@@ -1,18 +1,14 @@
 import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { type BlockingMessageRecord, messageQueries } from "./queries.ts";
-import { storedName } from "../../messaging/names.ts";
 import { dateOf, type Instant } from "../../util/instant.ts";
-import { requireName } from "../../util/validation.ts";
 import { maskMessageKey } from "../inspect/masks.ts";
-import { unmask } from "../shared/references.ts";
 import { shownError } from "../shared/shown_error.ts";
 import { advanceKey } from "./advance_key.ts";
 import { changeAll, filterOf, type MessageSelection } from "./message_selection.ts";
 
 /** Options of {@linkcode unblockMessages}. */
-export interface UnblockMessagesOptions extends Omit<MessageSelection, "since" | "until"> {
-  /** Only this key. */
-  readonly key?: string;
+export interface UnblockMessagesOptions
+  extends Omit<MessageSelection, "topic" | "error" | "fingerprint" | "since" | "until"> {
   /** At most this many; 0 means none. Default: all. */
   readonly limit?: number;
   /** Lists the blocking messages, and changes nothing. */
@@ -74,21 +70,14 @@ export async function unblockMessages(
   options: UnblockMessagesOptions = {},
 ): Promise<UnblockedMessages> {
   const core = coreOf(outbox, OPERATION);
-  const filter = filterOf(options, OPTIONS, OPERATION);
-  const { key: givenKey } = await unmask(core, { key: options.key }, OPERATION);
-  if (givenKey !== undefined) requireName(storedName(givenKey) ?? givenKey, OPERATION, "key");
-  const key = storedName(givenKey);
+  const filter = await filterOf(core, options, OPTIONS, OPERATION);
   const firstRows: BlockingMessageRecord[] = [];
-  let selected: readonly BlockingMessageRecord[] = [];
   const unblocked = await changeAll<BlockingMessageRecord>(core, filter, options, {
-    fetchPage: (next) => core.storage.queries(messageQueries).blocking({ ...next, key }, core.clock.now()),
-    onSelected(rows) {
-      selected = rows;
-      firstRows.push(...rows.slice(0, SHOWN_MESSAGES - firstRows.length));
-    },
-    async change(ids) {
-      const count = await core.storage.queries(messageQueries).unblock(ids, core.clock.now());
-      for (const row of selected) await advanceKey(core, row);
+    fetchPage: (next) => core.storage.queries(messageQueries).blocking(next, core.clock.now()),
+    onSelected: (rows) => firstRows.push(...rows.slice(0, SHOWN_MESSAGES - firstRows.length)),
+    async change(rows) {
+      const count = await core.storage.queries(messageQueries).unblock(rows.map(({ id }) => id), core.clock.now());
+      for (const row of rows) await advanceKey(core, row);
       return count;
     },
   }, OPERATION);

@@ -90,10 +90,13 @@ export const MAX_LISTED_KEYS = 10;
  * Returns each receiver's keys that are blocked by a dead delivery. The database does not store `onDead`, so the
  * registry selects the receivers.
  */
-export async function blockedKeys(core: Pick<Core, "storage" | "registry">): Promise<ReadonlyMap<string, BlockedKeys>> {
+export async function blockedKeys(
+  core: Pick<Core, "storage" | "registry">,
+  maxNamed: number = MAX_LISTED_KEYS,
+): Promise<ReadonlyMap<string, BlockedKeys>> {
   const { orderedKeys, receivers } = core.registry;
   const blocking = orderedKeys.filter((key) => receivers.get(key)!.policy.onDead === "block");
   if (blocking.length === 0) return new Map();
-  const counted = await core.storage.queries(monitorQueries).blocked(blocking, MAX_LISTED_KEYS);
+  const counted = await core.storage.queries(monitorQueries).blocked(blocking, maxNamed);
   return new Map(counted.map((one) => [one.receiverKey, one]));
 }

@@ -31,6 +31,7 @@ const FILTERS: ReadonlySet<string> = new Set([
   "status",
   "statuses",
   "target",
+  "topic",
   "until",
 ]);
 

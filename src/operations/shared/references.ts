@@ -12,6 +12,7 @@ import type { StorageTransaction } from "../../storage/contract/transaction.ts";
 import { compareStrings } from "../../util/compare.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
+import { inboxQueries } from "../messages/inbox_queries.ts";
 import { messageQueries } from "../messages/queries.ts";
 
 /** The options that take a masked value. */
@@ -121,8 +122,7 @@ async function storedValue(
   if (field !== "key" || !consumer || !messageId) return null;
   const filter = { consumers: [consumer], messageIds: [messageId], limit: 1 };
   const message = (await storage.queries(messageQueries).dead(filter))[0] ??
-    (await storage.queries(messageQueries).gaps(filter, clock.now()))[0] ??
-    (await storage.queries(messageQueries).blocking(filter, clock.now()))[0];
+    (await storage.queries(inboxQueries).ofMessage(messageId, clock.now())).find((row) => row.consumer === consumer);
   return message?.key;
 }
 

@@ -9,6 +9,7 @@ import { isEventId } from "../../util/uuid.ts";
 import { ALL_EVENTS, dueSince, statusOf } from "../../storage/sql/fragments.ts";
 import type { Dialect } from "../../storage/sql/dialect.ts";
 import { IGNORE_LEASES, type ListedStatus, selectNewest } from "../inspect/delivery_search.ts";
+import { hasState } from "../messages/inbox_queries.ts";
 
 const WHAT = "summarize the outbox";
 
@@ -196,14 +197,14 @@ export function summaryQueries(runner: Runner) {
     },
 
     /** Counts the failed and dead messages of all consumers by error. With `size`, only the newest `size` of each. */
-    async messageErrors(size?: number): Promise<ErrorCounts[]> {
+    async messageErrors(size: number = NO_LIMIT, now?: Instant): Promise<ErrorCounts[]> {
       const consumer = db.bytewise("failure.consumer");
       const error = db.grouped("failure.last_error");
       const groups = await reader.manyRows<ErrorGroup>({
         sql: (columns) =>
           sql`
             select ${columns}
-            from (${failedMessages(db, size)}) failure
+            from (${failedMessages(db, size, now)}) failure
             group by ${consumer}, failure.status, ${error.key}, ${raw(`failure.id % ${MESSAGE_EXAMPLES}`)}`,
         columns: {
           owner: text(consumer),
@@ -217,15 +218,6 @@ export function summaryQueries(runner: Runner) {
         },
       });
       return byOwnerAndStatus(groups);
-    },
-
-    /** Counts the failed and dead messages of all consumers, without reading their errors. */
-    async countFailedMessages(): Promise<number> {
-      const [messages] = await reader.rows({
-        sql: (columns) => sql`select ${columns} from (${failedMessages(db)}) failure`,
-        columns: { count: integer("count(*)") },
-      });
-      return messages!.count;
     },
 
     /**
@@ -335,9 +327,9 @@ function failedDeliveries(db: Dialect, receiverKey: string | null, limit: number
     select * from (${newest("dead", "orphaned")}) ended`;
 }
 
-/** Selects the messages that are dead or await a retry: all of them, or the newest `limit` of each kind. */
-function failedMessages(db: Dialect, limit?: number): Sql {
-  const onlyNewest = limit === undefined ? raw("") : sql`order by message.id desc limit ${limit}`;
+/** Selects the newest `limit` messages that are dead, and the newest `limit` that await a retry. */
+function failedMessages(db: Dialect, limit: number, now: Instant | undefined): Sql {
+  const onlyNewest = sql`order by message.id desc limit ${limit}`;
   return sql`
     select * from (
       select message.id, message.consumer, message.message_id, 'dead' as status,
@@ -351,6 +343,7 @@ function failedMessages(db: Dialect, limit?: number): Sql {
         message.available_at as died_or_due_at, message.last_error
       from ${db.owedMessages}
         and message.last_error is not null
+        and ${hasState(db, "parked", now)}
       ${onlyNewest}
     ) failed`;
 }

@@ -4,11 +4,13 @@ import { type DeliverySample, summaryQueries } from "./queries.ts";
 import type { QueueSample } from "../../storage/sql/backend_queries/samples.ts";
 import { dateOf } from "../../util/instant.ts";
 import { BEHIND_AFTER_MS } from "../inspect/list_targets.ts";
-import { maskBlockedKeys, maskPauses } from "../inspect/masks.ts";
+import { maskPauses } from "../inspect/masks.ts";
 import { blockedKeys } from "../monitor/health.ts";
 import { activePauses, affectedBy, affects, type Pause } from "../pause.ts";
 import { successQueries } from "../../storage/sql/queries/successes.ts";
-import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
+
+/** A summary names up to this many blocked keys, which tells how many there are without counting each target. */
+export const MAX_COUNTED_KEYS = 1000;
 
 const LISTED_ROWS = 10;
 const EMPTY = { owed: 0, running: 0, failing: 0, scheduled: 0, future: 0, dead: 0, orphaned: 0, oldest: null };
@@ -33,7 +35,7 @@ export async function summarizeReceivers(core: OutboxSetup, nowMs: number, only?
   const unfinished = queues.filter(({ owed, scheduled, dead, orphaned }) => owed + scheduled + dead + orphaned > 0);
   const byKey = new Map(unfinished.map((queue) => [queue.receiverKey, queue]));
   const mayBeBlocked = unfinished.some(({ owed, scheduled, dead }) => dead > 0 && owed + scheduled > 0);
-  const blockedByReceiver = mayBeBlocked ? await blockedKeys(core) : undefined;
+  const blockedByReceiver = mayBeBlocked ? await blockedKeys(core, MAX_COUNTED_KEYS) : undefined;
   const keys = new Set([...core.registry.durableKeys, ...byKey.keys(), ...allPauses.flatMap(affectedBy)]);
   return [...keys].filter((key) => key === (only ?? key)).sort().map((key) => {
     const queue = byKey.get(key) ?? { ...EMPTY, receiverKey: key };
@@ -74,17 +76,4 @@ export async function lastSuccessOf(
 ): Promise<Date | undefined> {
   const { successes: [last] } = await storage.queries(successQueries).lastSuccesses([receiverKey], clock.now());
   return last && dateOf(last.succeededAt);
-}
-
-/** A receiver's first blocked ordering keys, each with a delivery that blocks it, and whether there are more. */
-export async function firstBlockedKeys(
-  core: OutboxSetup,
-  receiverKey: string,
-): Promise<{ keys: { key: string; eventId: string; deliveryId?: string }[]; isPartial: boolean }> {
-  const policy = core.registry.receivers.get(receiverKey)?.policy;
-  const canBlock = policy?.ordered && policy.onDead === "block";
-  const keys = canBlock ? await core.storage.queries(blockedKeyQueries).firstKeys(receiverKey, LISTED_ROWS + 1) : [];
-  const isPartial = keys.splice(LISTED_ROWS).length > 0;
-  const shown = await maskBlockedKeys(core, receiverKey, keys.map(({ key }) => key));
-  return { keys: keys.map((row, index) => ({ ...row, key: shown[index]! })), isPartial };
 }
