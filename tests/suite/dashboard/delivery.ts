@@ -110,12 +110,13 @@ export function singleDeliveryTests(backend: Backend): void {
       assert.match(await shop.read("overview"), new RegExp(`has 4 blocked keys: ${named} , and more\\. See receiver`));
     });
 
-    it("is followed by a link to the others, although its targets fill the list that names them", async () => {
+    it("is followed by the others, although it has many targets", async () => {
       const targets = () => Array.from({ length: 12 }, (_, n) => `store-${n}`);
       await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
       await fireAll(shop.outbox, orders("a", "b", "a", "b"));
       await deliverPending(shop.outbox);
-      const banner = /24 blocked keys, counting each target: a is blocked by 12 dead .* possibly more\. See receiver/;
+      const banner =
+        /2 blocked keys \(24 counting each target\): a is blocked by 12 dead .* and 9 more\), b is blocked/;
       assert.match(await shop.read("overview"), banner);
     });
 
@@ -125,7 +126,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await fireAll(shop.outbox, orders("a", "a"));
       await deliverPending(shop.outbox);
       const overview = await shop.read("overview");
-      assert.match(overview, /has 2 blocked keys, counting each target: a is blocked by 2 dead deliveries/);
+      assert.match(overview, /has 1 blocked key \(2 counting each target\): a is blocked by 2 dead deliveries/);
       assert.doesNotMatch(overview, /and (possibly )?more/);
     });
 
@@ -134,7 +135,7 @@ export function singleDeliveryTests(backend: Backend): void {
       await using shop = await openShop(backend, [receiver(Placed, "ship", refuse, { ...BLOCKING, targets })]);
       await fireAll(shop.outbox, orders("a", "b", "c", "d", "a", "b", "c", "d"));
       await deliverPending(shop.outbox);
-      assert.match(await shop.read("overview"), /has 8 blocked keys, counting each target: a is .* and more\./);
+      assert.match(await shop.read("overview"), /has 4 blocked keys \(8 counting each target\): a is .* and more\./);
     });
 
     it("is blocked only for the target whose delivery died", async () => {
