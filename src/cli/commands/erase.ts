@@ -5,6 +5,7 @@ import type { InferValue } from "@optique/core/parser";
 import { option } from "@optique/core/primitives";
 import { string } from "@optique/core/valueparser";
 import { erase, type Erased } from "../../operations/erase/erase.ts";
+import type { Remainder, RemainderKind } from "../../operations/erase/remainders.ts";
 import { confirmChange } from "../bulk_change.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes, UsageError } from "../exit_codes.ts";
@@ -12,6 +13,8 @@ import { eventIdOption, eventIdsOf } from "../ids.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
 import { definedOptions } from "../../util/defined_options.ts";
+
+const MAX_LISTED_IDS = 20;
 
 const parser = object({
   app: appArgument(),
@@ -38,7 +41,7 @@ const parser = object({
 export const eraseCommand: Command = defineCommand("erase", parser, {
   brief: message`Erase one person's events and stored messages.`,
   description: message`Removes payloads, keys, attribution, errors and stored messages, and cancels what is owed. \
-This cannot be undone. Exits with 3 if some rows are in use; run it again once they have ended.`,
+This cannot be undone. Lists the rows that are in use or still hold the key or actor, and then exits with 3.`,
   footer: exampleFooter(
     ["owed erase ./shop/outbox.ts --key user-42 --dry-run", "count what is stored about a user"],
     ["owed erase ./shop/outbox.ts --actor user:42", "erase what the user did"],
@@ -72,26 +75,41 @@ async function execute(args: InferValue<typeof parser>): Promise<number> {
     }
     await printResult(json, { ...erased, dryRun }, () => summaryOf(erased, dryRun));
     if (isEmpty(erased)) printNotice("owed: nothing matches exactly, or it is already erased or pruned");
-    if (dryRun || erased.running === 0) return exitCodes.ok;
-    printNotice(
-      `owed: ${pluralize(erased.running, "row is", "rows are")} in use by running handlers and not erased yet; ` +
-        "run the command again once they have ended",
-    );
+    if (dryRun || erased.remaining.length === 0) return exitCodes.ok;
+    printNotice(`owed: the erasure is incomplete; ${adviceOf(erased)}`);
     return exitCodes.negative;
   });
 }
 
+function adviceOf({ remaining }: Erased): string {
+  const has = (...kinds: RemainderKind[]): boolean => remaining.some(({ kind }) => kinds.includes(kind));
+  if (has("running")) return "some rows are in use, so run the command again once their attempts have ended";
+  if (has("newEvents", "newMessages")) return "more rows have arrived, so run the command again";
+  return "other rows still hold the key or actor, and running the command again will not erase them";
+}
+
 function summaryOf(erased: Erased, dryRun: boolean): string[] {
-  const { cancelled, running, causedEventIds, unreachable } = erased;
+  const { cancelled, remaining, causedEventIds, unreachable } = erased;
   const [erase, cancel] = dryRun ? ["Would erase", "cancel"] : ["Erased", "cancelled"];
   return [
     `${erase} ${rowsOf(erased)}, and ${cancel} ${deliveries(cancelled)}.`,
-    ...dryRun && running > 0 ? [`${pluralize(running, "delivery is", "deliveries are")} running.`] : [],
+    ...remaining.length === 0 ? [] : ["", dryRun ? "Would still be stored:" : "Still stored:"],
+    ...remaining.flatMap(linesOf),
     "",
     "Copies may remain in:",
     ...unreachable.map((place) => `  - ${place}`),
     ...causedEventIds.length === 0 ? [] : ["", "Caused events, which --event-id ID --include-caused erases:"],
     ...causedEventIds.map((id) => `  ${id}`),
+  ];
+}
+
+function linesOf({ description, eventIds, messageIds }: Remainder): string[] {
+  const ids = messageIds.length > 0 ? messageIds : eventIds;
+  const omitted = ids.length - MAX_LISTED_IDS;
+  return [
+    `  - ${description}${eventIds.length > 0 ? " --event-id ID erases one:" : ""}`,
+    ...ids.slice(0, MAX_LISTED_IDS).map((id) => `      ${id}`),
+    ...omitted > 0 ? [`      and ${omitted} more, which --json lists`] : [],
   ];
 }
 

@@ -5,8 +5,10 @@ import { requireFlag } from "../../util/validation.ts";
 import { ErasureRun } from "./erasure_run.ts";
 import { requireCanChange, requireEventIds, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
-import { pausedTargets, unmask } from "../shared/references.ts";
+import { unmask } from "../shared/references.ts";
 import { erasureQueries } from "./queries.ts";
+import { type Covered, findRemainders, type Subject } from "./remainders.ts";
+import { SearchTerm } from "./search_term.ts";
 
 /** Options of {@linkcode erase}. Give exactly one of `eventIds`, `key` and `actor`. */
 export interface EraseOptions {
@@ -43,7 +45,47 @@ export interface Erased {
   readonly messages: number;
   /** Events that the selected ones caused, and that are not erased. Their payloads may hold the same data. */
   readonly causedEventIds: string[];
-  /** The places where copies may remain, as phrases to show to an operator. */
+  /**
+   * What owed's tables still hold, or would hold after a dry run. The erasure is complete if this is empty. Each row
+   * that holds the key or actor as a whole word is listed. A number of up to eight digits, or a value of up to two
+   * characters, is found only where it is a whole key, actor, correlation id, dedupe key or target.
+   */
+  readonly remaining: {
+    /**
+     * - `newEvents`, `newMessages`: they match, but arrived during the erasure or after its preview. Erase again.
+     * - `running`: the rows that {@linkcode Erased.running} counts.
+     * - `key`, `actor`, `correlationId`, `target`, `text`: other events that hold it there. `text` stands for payloads,
+     *   errors and all other columns. They may be other people's events, so look at them before you erase them.
+     * - `messages`: other stored messages and ranks that hold it.
+     * - `messageIds`: ids that hold it. They are kept until the inbox is pruned.
+     * - `pausedTargets`: targets whose name holds it. Resume them, and a prune deletes their names.
+     * - `pauses`: ended pauses of such targets, and pauses whose reason or actor holds it.
+     * - `heartbeats`: relays that report such a target as suspended or waiting.
+     */
+    readonly kind:
+      | "newEvents"
+      | "newMessages"
+      | "running"
+      | "key"
+      | "actor"
+      | "correlationId"
+      | "target"
+      | "text"
+      | "messages"
+      | "messageIds"
+      | "pausedTargets"
+      | "pauses"
+      | "heartbeats";
+    /** How many there are. */
+    readonly count: number;
+    /** What they are and what to do, to show to an operator. It does not quote the key or actor. */
+    readonly description: string;
+    /** Pass these to `erase` to erase them. Empty if that would not help. */
+    readonly eventIds: string[];
+    /** The ids of the stored messages concerned. */
+    readonly messageIds: string[];
+  }[];
+  /** The places that were not searched and may hold copies, as phrases to show to an operator. */
   readonly unreachable: string[];
 }
 
@@ -57,12 +99,15 @@ const SELECTORS = ["eventIds", "key", "actor"] as const;
  * retention. This cannot be undone, and is safe to repeat.
  *
  * A running attempt may finish, but no other starts once the call has returned. A claimed delivery counts as `running`
- * until maintenance, `pruneEvents` or another call erases it. Scans the events table, unless `eventIds` is given.
+ * until maintenance, `pruneEvents` or another call erases it.
+ *
+ * An erasure by key or actor ends by scanning all events, deliveries and stored messages for it, and lists what it
+ * finds in `remaining`. An erasure by `eventIds` scans nothing.
  *
  * A backfill skips erased events. If you have deleted an event by hand, erasing it by its id clears its deliveries'
  * errors.
  *
- * @returns the counts, and what could not be reached
+ * @returns the counts, what remains, and what could not be reached
  * @throws {TypeError} unless exactly one valid selector is given, or for an unknown option
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails; call it again to finish
@@ -72,22 +117,34 @@ const SELECTORS = ["eventIds", "key", "actor"] as const;
  * import { erase, type Outbox } from "@owed/outbox";
  *
  * export async function forgetUser(outbox: Outbox, userId: number): Promise<boolean> {
- *   const about = await erase(outbox, { key: `user-${userId}`, includeCaused: true });
- *   const by = await erase(outbox, { actor: `user:${userId}` });
- *   return about.running + by.running === 0;
+ *   const { remaining } = await erase(outbox, { key: `user-${userId}`, includeCaused: true });
+ *   for (const { description } of remaining) console.log(description);
+ *   return remaining.length === 0;
  * }
  * ```
  */
 export async function erase(outbox: Outbox, options: EraseOptions): Promise<Erased> {
+  return await eraseWithReceipt(outbox, options, undefined);
+}
+
+/**
+ * Like {@linkcode erase}, for a caller that cannot keep the list of caused events.
+ *
+ * @param receipt text that says nothing about the person, with which {@linkcode findLeftovers} lists those events
+ */
+export async function eraseWithReceipt(
+  outbox: Outbox,
+  options: EraseOptions,
+  receipt: string | undefined,
+): Promise<Erased> {
   const core = coreOf(outbox, OPERATION);
   options = await unmask(core, options, OPERATION);
   validate(options);
-  const { eventIds, key, actor, includeCaused = false } = options;
+  const { key, includeCaused = false, signal } = options;
   requireCanChange(core.storage, options, OPERATION);
-  // Pauses are only reported. A target may serve other people too, and ending its pause would start their deliveries.
-  const hasPauses = (await pausedTargets(core)).length > 0;
+  const subject = subjectOf(options);
   const run = new ErasureRun(core, { ...options, scope: scopeOf(options) });
-  const found = eventIds ?? await run.eventsOf(key === undefined ? "actor" : "key", key ?? actor!);
+  const found = options.eventIds ?? await run.eventsOf(subject!.by, subject!.term.value);
   // Continue interrupted erasures. Erasing an event removes the link to its cause, so a half-erased caused event can be
   // found only by its `cascading` state.
   const begun = includeCaused ? await run.eventsIn("cascading") : [];
@@ -99,14 +156,58 @@ export async function erase(outbox: Outbox, options: EraseOptions): Promise<Eras
   await run.eraseEvents([...found, ...begun, ...await run.effectsOf(messageIds)]);
   if (key !== undefined) await run.eraseKey(key);
   const causedEventIds = run.remainingEffects();
-  await run.finish();
+  // With a receipt, a cause stays unfinished until maintenance has erased the effects that the preview lacked.
+  if (includeCaused && receipt !== undefined) run.totals.running += causedEventIds.length;
+  // Search before finishing: if the search fails, a repeated call can still report the caused events.
+  const { covered, totals: { running } } = run;
+  const { remaining, hasOtherPauses } = await findRemainders(core, subject, { covered, running, signal });
+  await run.finish(receipt);
   // An earlier call may have erased some or all of it.
   if (!options.dryRun) await core.storage.standby.confirm(OPERATION, {});
   return {
     ...run.totals,
     causedEventIds,
-    unreachable: unreachable(key !== undefined, causedEventIds.length, hasPauses),
+    remaining,
+    unreachable: unreachable(subject, causedEventIds.length, hasOtherPauses),
   };
+}
+
+/** What an erasure has left. */
+export type Leftovers = Pick<Erased, "remaining" | "causedEventIds" | "unreachable">;
+
+/**
+ * Finds what is left of an earlier erasure by now. Changes nothing.
+ *
+ * @param selector that of the erasure, or no event ids if it is not known any more
+ * @param receipt what {@linkcode eraseWithReceipt} was given
+ */
+export async function findLeftovers(
+  outbox: Outbox,
+  selector: Pick<EraseOptions, typeof SELECTORS[number]>,
+  receipt: string | undefined,
+): Promise<Leftovers> {
+  const core = coreOf(outbox, OPERATION);
+  selector = await unmask(core, selector, OPERATION);
+  validate(selector);
+  const subject = subjectOf(selector);
+  const run = new ErasureRun(core, { dryRun: true });
+  const found = new Set(selector.eventIds ?? await run.eventsOf(subject!.by, subject!.term.value));
+  const begun = [...await run.eventsIn("unfinished"), ...await run.eventsIn("cascading")];
+  const unfinished = new Set(begun.filter((id) => found.has(id)));
+  const causes = [...found, ...receipt === undefined ? [] : await run.eventsOf("key", receipt)];
+  const causedEventIds = (await run.effectsOf(causes)).filter((id) => !found.has(id)).sort();
+  const covered: Covered = {
+    hasEvent: (id) => unfinished.has(id),
+    hasMessage: (_, messageId) => unfinished.has(messageId),
+    hasRank: () => false,
+  };
+  const { remaining, hasOtherPauses } = await findRemainders(core, subject, { covered, running: unfinished.size });
+  return { remaining, causedEventIds, unreachable: unreachable(subject, causedEventIds.length, hasOtherPauses) };
+}
+
+function subjectOf({ key, actor }: EraseOptions): Subject | undefined {
+  if (key !== undefined) return { by: "key", term: new SearchTerm(key) };
+  return actor === undefined ? undefined : { by: "actor", term: new SearchTerm(actor) };
 }
 
 // These errors never quote a value, because it may be personal data.
@@ -130,11 +231,14 @@ function validate(options: EraseOptions): void {
   requireFlag(options.includeCaused, OPERATION, "includeCaused");
 }
 
-function unreachable(isByKey: boolean, effects: number, hasPauses: boolean): string[] {
+function unreachable(subject: Subject | undefined, effects: number, hasOtherPauses: boolean): string[] {
   return [
     ...effects === 0 ? [] : [`${effects} other ${effects === 1 ? "event" : "events"} that these events caused`],
-    ...hasPauses ? ["the names of paused targets, until they are resumed and then pruned"] : [],
-    ...isByKey ? [] : ["consumers' ranks and messages from other producers, which are found only by key"],
+    subject?.term.isDistinctive
+      ? "rows that name the person in another way, or hold an encrypted or hashed value"
+      : "other events' payloads, errors and text, which were not searched",
+    ...hasOtherPauses ? ["the names of paused targets, until they are resumed and then pruned"] : [],
+    ...subject?.by === "key" ? [] : ["consumers' ranks and messages from other producers, which are found only by key"],
     "messages that brokers still hold or consumers are receiving, and other databases' inboxes",
     "whatever receivers, consumers and task queues have stored or sent",
     "logs, traces and error trackers",

@@ -8,6 +8,7 @@ import type { PreviewScope } from "../shared/preview.ts";
 import { cancelQueries } from "../cancel/queries.ts";
 import { cancellationQueries } from "../../storage/sql/queries/cancellation.ts";
 import { type ErasureQueries, erasureQueries } from "./queries.ts";
+import type { Covered } from "./remainders.ts";
 
 /** Bounds memory use. The next run finds any others. */
 const MAX_CLAIMED = 100_000;
@@ -38,6 +39,8 @@ export class ErasureRun {
   readonly #erasure: ErasureQueries;
   readonly #options: RunOptions;
   readonly #selected = new Set<string>();
+  /** The messages and ranks that this run has processed, by name. */
+  readonly #consumerRows = new Set<string>();
   readonly #effects = new Set<string>();
   /** Batches of events that have effects, and nothing else left to erase. */
   readonly #causes: string[][] = [];
@@ -83,6 +86,15 @@ export class ErasureRun {
     return [...this.#effects].filter((id) => !this.#selected.has(id)).sort();
   }
 
+  /** The rows that this run has processed so far. */
+  get covered(): Covered {
+    return {
+      hasEvent: (id) => this.#selected.has(id),
+      hasMessage: (consumer, messageId) => this.#consumerRows.has(nameOfMessage([consumer, messageId])),
+      hasRank: (consumer) => this.#consumerRows.has(nameOfRank(consumer)),
+    };
+  }
+
   /** Erases the events and, on request, their effects. Call `finish` afterwards. */
   async eraseEvents(ids: readonly string[]): Promise<void> {
     const { includeCaused, signal, onProgress } = this.#options;
@@ -103,8 +115,12 @@ export class ErasureRun {
     }
   }
 
-  /** Finishes the events that have effects, in one write. It must be the last write before the effects are reported. */
-  async finish(): Promise<void> {
+  /**
+   * Finishes the events that have effects, in one write. It must be the last write before the effects are reported.
+   *
+   * @param receipt replaces their key while any effects remain, so that `eventsOf("key", receipt)` finds them
+   */
+  async finish(receipt?: string): Promise<void> {
     const ids: string[] = [];
     for (const batch of this.#causes.splice(0)) {
       // An effect that was locked has not been marked as erased, and can be found only through its cause. Its batch of
@@ -112,7 +128,9 @@ export class ErasureRun {
       const effects = this.#options.includeCaused && batch.length > 0 ? await this.#erasure.effects(batch) : [];
       if (!effects.some((id) => this.#selected.has(id))) ids.push(...batch);
     }
-    if (ids.length > 0) await this.#erasure.finishEvents(ids.sort());
+    if (ids.length === 0) return;
+    const keepsReceipt = receipt !== undefined && this.remainingEffects().length > 0;
+    await this.#erasure.finishEvents(ids.sort(), keepsReceipt ? { key: digestOf(receipt), actor: null } : undefined);
   }
 
   /**
@@ -167,7 +185,8 @@ export class ErasureRun {
       this.#options.signal?.throwIfAborted();
       await this.#eraseMessages(batch);
     }
-    const consumers = this.#previewed(await erasure.findRanks(key), (consumer) => `rank ${consumer}`);
+    const consumers = this.#previewed(await erasure.findRanks(key), nameOfRank);
+    for (const consumer of consumers) this.#consumerRows.add(nameOfRank(consumer));
     this.totals.messages += consumers.length;
     if (this.#options.dryRun || consumers.length === 0) return;
     await erasure.eraseRanks(key, consumers);
@@ -215,6 +234,7 @@ export class ErasureRun {
 
   async #eraseMessages(messages: readonly MessageReference[]): Promise<Set<string>> {
     this.totals.messages += messages.length;
+    for (const message of messages) this.#consumerRows.add(nameOfMessage(message));
     if (this.#options.dryRun || messages.length === 0) return new Set();
     await this.#erasure.eraseMessages(messages, this.#host.clock.now());
     const names = new Set(messages.map(nameOfMessage));
@@ -228,6 +248,10 @@ export class ErasureRun {
 /** Stored in events, so the format must not change. */
 function digestOf(keyOrActor: string): string {
   return `${ERASED_TEXT} ${createHash("sha256").update(`owed erasure ${keyOrActor}`).digest("hex")}`;
+}
+
+function nameOfRank(consumer: string): string {
+  return `rank ${consumer}`;
 }
 
 function nameOfMessage(message: MessageReference): string {

@@ -6,7 +6,6 @@ import {
   checkOutbox,
   deliverPending,
   erase,
-  type Erased,
   type EraseOptions,
   event,
   type Outbox,
@@ -27,15 +26,16 @@ import { again, billing, comeDue, states } from "../../consuming/given.ts";
 import { message } from "../../consuming/samples.ts";
 import { type Cases, type Given, later, upTo } from "../given.ts";
 import { change, Changed, Checkpoint, tracesOf } from "./erase_given.ts";
+import { eraseRemainingCases } from "./erase_remaining.ts";
 import { replayQueries } from "../../../../src/operations/replay/queries.ts";
 import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
 
 const ZOE = { key: "key-zoe" };
 const NONE = { events: 0, deliveries: 0, cancelled: 0, running: 0, messages: 0 };
 
-async function counts(outbox: Outbox, options: EraseOptions): Promise<Omit<Erased, "unreachable" | "causedEventIds">> {
-  const { unreachable: _, causedEventIds: __, ...counts } = await erase(outbox, options);
-  return counts;
+async function counts(outbox: Outbox, options: EraseOptions): Promise<typeof NONE> {
+  const { events, deliveries, cancelled, running, messages } = await erase(outbox, options);
+  return { events, deliveries, cancelled, running, messages };
 }
 
 function bounce({ user }: { user: string }): never {
@@ -69,6 +69,8 @@ async function everyStatus(given: Given): Promise<{ outbox: Outbox; id: string }
 }
 
 export const eraseCases: Cases = {
+  ...eraseRemainingCases,
+
   ...Object.fromEntries(["eventIds", "key", "actor"].map((by) => [
     `removes every trace by ${by}, and leaves other people's rows`,
     async (given: Given) => {

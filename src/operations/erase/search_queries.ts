@@ -1,0 +1,160 @@
+// Searches the stored rows for a key or actor. No index serves this, so each search scans its table.
+import { Buffer } from "node:buffer";
+import { type Column, largeText, mapped, nullable, text } from "../../storage/sql/columns.ts";
+import { Reader } from "../../storage/sql/reader.ts";
+import type { Runner } from "../../storage/sql/runner.ts";
+import { joined, raw, type Sql, sql, when } from "../../storage/sql/template.ts";
+import type { SearchTerm } from "./search_term.ts";
+
+/** Few, because a row may take a megabyte. */
+const PAGE_ROWS = 100;
+
+/** `name` identifies something, `text` and `json` may quote it, and `bytes` is a message's body. */
+type ColumnType = "name" | "text" | "json" | "bytes";
+
+/** A table to search. */
+interface SearchedTable<Name extends string, Owner> {
+  /** The text after `from`, with a `where` clause. */
+  readonly source: Sql;
+  readonly alias: string;
+  /** Makes a value of the column `id`, by which the search pages. Absent for a table of short rows without one. */
+  readonly idOf?: (id: string) => Sql;
+  /** The columns that say whose row it is. */
+  readonly owner: { readonly [Field in keyof Owner]: Column<Owner[Field]> };
+  readonly columns: Readonly<Record<Name, ColumnType>>;
+}
+
+/** A row that holds the term, with the values of the columns that do. */
+export type Holder<Name extends string, Owner> = Owner & { readonly values: Partial<Record<Name, string>> };
+
+/** Finds the rows that hold a term in any column that stores the application's text. */
+export function searchQueries(runner: Runner) {
+  const db = runner.dialect;
+  const reader = new Reader(runner, "search for what an erasure leaves");
+
+  function expressionOf(column: string, type: ColumnType): Sql {
+    if (type === "bytes") return sql`lower(${db.hex(column)})`;
+    return type === "json" ? db.asText(column) : raw(column);
+  }
+
+  /** Whether the text occurs anywhere. Unlike `like`, `replace` treats case and Unicode alike in all databases. */
+  function mayHold(column: string, type: ColumnType, term: SearchTerm): Sql[] {
+    const stored = expressionOf(column, type);
+    if (!term.isDistinctive) return type === "name" ? [sql`${stored} = ${term.value}`] : [];
+    const spellings = type === "name" || type === "text" ? [term.value] : term.spellings;
+    return spellings.map((spelling) => type === "bytes" ? Buffer.from(spelling).toString("hex") : spelling)
+      .map((spelling) => sql`replace(${stored}, ${spelling}, '') <> ${stored}`);
+  }
+
+  function valueOf(column: string, type: ColumnType): Column<string | null> {
+    const value = largeText(expressionOf(column, type));
+    return nullable(type === "bytes" ? mapped(value, (hex) => Buffer.from(hex, "hex").toString()) : value);
+  }
+
+  /** The database finds the candidates, and the term decides whether it occurs in them as a whole word. */
+  async function* search<Name extends string, Owner>(
+    { source, alias, idOf, owner, columns }: SearchedTable<Name, Owner>,
+    term: SearchTerm,
+    signal: AbortSignal | undefined,
+  ): AsyncGenerator<Holder<Name, Owner>, void> {
+    const searched = Object.entries<ColumnType>(columns).filter(([, type]) => term.isDistinctive || type === "name");
+    if (searched.length === 0) return;
+    const isCandidate = joined(searched.flatMap(([name, type]) => mayHold(`${alias}.${name}`, type, term)), " or ");
+    const id = raw(`${alias}.id`);
+    const selected: Record<string, Column<unknown>> = {
+      ...owner,
+      ...idOf && { rowId: text(id) },
+      ...Object.fromEntries(searched.map(([name, type]) => [`stored_${name}`, valueOf(`${alias}.${name}`, type)])),
+    };
+    let after: string | undefined;
+    do {
+      signal?.throwIfAborted();
+      const page = idOf &&
+        sql`and ${when(after, (last) => sql`${id} > ${idOf(last)}`)} order by ${id} limit ${PAGE_ROWS}`;
+      const rows = await reader.rows<Record<string, unknown>>({
+        sql: (list) => sql`select ${list} from ${source} and (${isCandidate}) ${page ?? raw("")}`,
+        columns: selected,
+      });
+      for (const row of rows) {
+        const held = searched.map(([name]) => [name, row[`stored_${name}`] as string | null] as const)
+          .filter(([, value]) => term.isIn(value));
+        if (held.length > 0) yield { ...row, values: Object.fromEntries(held) } as Holder<Name, Owner>;
+      }
+      after = rows.length === PAGE_ROWS ? rows.at(-1)!.rowId as string | undefined : undefined;
+    } while (after !== undefined);
+  }
+
+  const ofMessage = { consumer: text("message.consumer"), messageId: text("message.message_id") };
+  const ofDelivery = { eventId: text("delivery.event_id") };
+
+  return {
+    /** Searches the events. */
+    events: (term: SearchTerm, signal?: AbortSignal) =>
+      search(
+        {
+          source: db.inKeyOrder("events", "event"),
+          alias: "event",
+          idOf: db.uuid,
+          owner: { eventId: text("event.id") },
+          columns: {
+            key: "name",
+            actor: "name",
+            actor_label: "name",
+            correlation_id: "name",
+            dedupe_key: "name",
+            causation_id: "text",
+            suppressed_reason: "text",
+            payload: "json",
+            scope: "json",
+            trace: "json",
+          },
+        },
+        term,
+        signal,
+      ),
+
+    /** Searches the deliveries in any status, and the reasons of requests to cancel them. */
+    async *deliveries(
+      term: SearchTerm,
+      signal?: AbortSignal,
+    ): AsyncGenerator<Holder<"target" | "reason", { eventId: string }>> {
+      const [, ...ofSuccesses] = db.deliveryTables.map(({ byEvent }) => sql`${byEvent} where true`);
+      const columns = { target: "name", order_key: "name", last_error: "text", failures: "json" } as const;
+      // Successes come last, so that a delivery is not missed while it moves there.
+      for (const source of [db.inKeyOrder("deliveries", "delivery"), ...ofSuccesses]) {
+        yield* search({ source, alias: "delivery", idOf: db.rowId, owner: ofDelivery, columns }, term, signal);
+      }
+      const source = sql`${db.table("cancellations")} request
+        join ${db.table("deliveries")} delivery on delivery.id = request.delivery_id
+        where true`;
+      yield* search({ source, alias: "request", owner: ofDelivery, columns: { reason: "text" } }, term, signal);
+    },
+
+    /** Searches the consumers' messages. A dead one may be found twice. */
+    async *messages(
+      term: SearchTerm,
+      signal?: AbortSignal,
+    ): AsyncGenerator<Holder<"key" | "message_id", { consumer: string; messageId: string }>> {
+      const table = { alias: "message", idOf: db.rowId, owner: ofMessage };
+      const content = { key: "name", message_id: "text", body: "bytes", headers: "json" } as const;
+      const inbox = sql`${db.table("inbox")} message where true`;
+      const ofInbox = { ...content, last_error: "text", failures: "json" } as const;
+      yield* search({ ...table, source: inbox, columns: ofInbox }, term, signal);
+      const dead = db.inKeyOrder("dead_messages", "message");
+      yield* search({ ...table, source: dead, columns: { ...content, error: "text" } }, term, signal);
+    },
+
+    /** Searches the consumers' ranks. */
+    ranks: (term: SearchTerm, signal?: AbortSignal) =>
+      search(
+        {
+          source: sql`${db.table("ranks")} key_rank where true`,
+          alias: "key_rank",
+          owner: { consumer: text("key_rank.consumer"), messageId: text("key_rank.message_id") },
+          columns: { key: "name", message_id: "text" },
+        },
+        term,
+        signal,
+      ),
+  };
+}
