@@ -11,6 +11,7 @@ import { currentUrl, type PageContext } from "../request.ts";
 import {
   actionButton,
   badge,
+  button,
   card,
   code,
   type Content,
@@ -38,9 +39,10 @@ export async function failuresPage(context: PageContext): Promise<Page> {
     section: "failures",
     kind: "live",
     subtitle: "Failed deliveries, parked messages and dead ones, grouped by error.",
+    actions: button("Consumers' messages", "messages"),
     body: [
       card("Receivers", deliveryGroups(context, deliveries)),
-      card("Consumers", messageGroups(context, messages), link("All messages", "messages")),
+      card("Consumers", messageGroups(context, messages)),
     ],
   };
 }

@@ -18,6 +18,7 @@ import { mysqlMutants } from "./mysql.ts";
 import { mysqlFaultMutants } from "./mysql_faults.ts";
 import { mysqlOperationMutants } from "./mysql_operations.ts";
 import { mysqlTransactionMutants } from "./mysql_transactions.ts";
+import { owedMessageMutants } from "./owed_messages.ts";
 import { partnerMutants } from "./partners.ts";
 import { pauseMutants } from "./pauses.ts";
 import { pgPreparedMutants } from "./pg_prepared.ts";
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...kafkaMutants,
   ...platformaticMutants,
   ...limitMutants,
+  ...owedMessageMutants,
   ...partnerMutants,
   ...pauseMutants,
   ...previewMutants,
