@@ -179,7 +179,7 @@ describe("the site under a base path", () => {
     "run a job every night": "guides/scheduling.html",
     "why is my receiver not running": "operations/troubleshooting.html#a-receiver-is-not-running",
     "My handler doesn't run": "operations/troubleshooting.html#a-receiver-is-not-running",
-    "How do I clean up old events?": "operations/production.html#delete-old-events",
+    "How do I clean up old events?": "operations/maintenance.html#delete-old-events",
     "does it work with Prisma": "guides/orms.html#prisma",
     "what happens if the worker crashed": "operations/relay.html#when-a-relay-crashes",
     "kuber": "operations/deployment.html#kubernetes",
