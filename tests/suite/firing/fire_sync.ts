@@ -130,6 +130,42 @@ export function fireSyncSuite(driver: BuiltinDriver): void {
       assert.equal(sync!.deliveries[2]!.due, 3_600_000_000);
     });
 
+    it("leaves last_insert_rowid() and the application's sequences as they were", async () => {
+      await using app = await given([mail]);
+      const { db } = app;
+      db.exec("create table items (id integer primary key autoincrement); insert into items values (70)");
+      const lastId = (on: DatabaseSync) => on.prepare("select cast(last_insert_rowid() as text) as id").get()!.id;
+      // 1 and 2 are also ids of rows in sqlite_sequence.
+      for (const id of ["50", "1", "2", "0", "-3", "9007199254740993"]) {
+        transaction(db, () => {
+          db.exec(`insert into orders (rowid) values (${id})`);
+          fireSync(app.outbox, db, Placed({ id: 1 }), { dedupeKey: id });
+          assert.equal(lastId(db), id);
+        });
+      }
+      await app.outbox.transaction(async (tx) => {
+        const client = tx.client as DatabaseSync;
+        client.exec("insert into orders (rowid) values (60)");
+        await fire(tx, Placed({ id: 2 }));
+        assert.equal(lastId(client), "60");
+      });
+      const sequences = db.prepare("select name, seq from sqlite_sequence order by name").all();
+      assert.deepEqual(sequences.map(({ name, seq }) => [name, seq]), [["items", 70], ["owed_deliveries", 7]]);
+    });
+
+    // better-sqlite3 does not let the application write while it iterates.
+    const skip = driver.name === "better-sqlite3";
+    it("lets the application go on iterating over a query, also after a change of the schema", { skip }, async () => {
+      await using app = await given([mail]);
+      const { db } = app;
+      transaction(db, () => {
+        db.exec("create table items (id); insert into items values (1), (2), (3)");
+        const query = db.prepare("select id, (select count(*) from orders where orders.id = items.id) from items");
+        for (const { id } of query.iterate()) fireSync(app.outbox, db, Placed({ id: Number(id) }));
+      });
+      assert.deepEqual(app.stored(), { orders: 0, events: 3, deliveries: 3 });
+    });
+
     it("rolls back with its transaction or savepoint", async () => {
       await using app = await given([mail]);
       app.db.exec("begin");

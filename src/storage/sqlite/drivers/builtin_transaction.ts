@@ -4,6 +4,7 @@ import type { BuiltinConnection, SqliteDatabase } from "./builtin_connection.ts"
 import type { OpenTransaction, Row, Statement } from "./client.ts";
 import { transactionEnded } from "./errors.ts";
 import { checkForeignKeys } from "./foreign_keys.ts";
+import { keepingLastRowid } from "./last_rowid.ts";
 
 /** Connection methods whose first argument is SQL. */
 const TAKES_SQL: ReadonlySet<PropertyKey> = new Set(["exec", "run", "prepare", "query"]);
@@ -62,7 +63,7 @@ export class BuiltinTransaction<Db extends SqliteDatabase> implements OpenTransa
 
   runSync(statements: readonly Statement[]): Row[][] {
     this.#requireOpen();
-    return statements.map((statement) => this.#connection.all(statement));
+    return keepingLastRowid(this.#connection, () => statements.map((statement) => this.#connection.all(statement)));
   }
 
   async change(statement: Statement): Promise<number> {
