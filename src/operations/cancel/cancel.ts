@@ -25,7 +25,7 @@ import { INTAKE_KEY } from "../../storage/contract/intake.ts";
 import { eventsNamedBy } from "../../declaration/receiver.ts";
 import { requireKnownNames } from "./cancel_names.ts";
 import { type PlannedRequest, requestsFor, storeRequests } from "./cancel_unrouted.ts";
-import { receiversToSpare } from "../shared/own_deliveries.ts";
+import { receiversToSpare, requireOneApplication } from "../shared/own_deliveries.ts";
 import { unmask } from "../shared/references.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
 import { cancellationQueries } from "../../storage/sql/queries/cancellation.ts";
@@ -105,6 +105,7 @@ const PAGE_IDS = 100_000;
  * @throws {TypeError} for a missing reason or filter, an unknown option or an invalid id or key; for a `key` or
  * `target` that a named event or receiver cannot have; and, if the outbox lists durable receivers, for the name of a
  * receiver or event that no process has recorded and that has nothing to cancel
+ * @throws {TypeError} if the outbox declares no events, no receiver is named, and several applications use the tables
  * @throws {RangeError} for a limit out of range
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
@@ -190,6 +191,8 @@ async function cancel(
   filter = { ...filter, target: options.target };
   const { key, reason, limit = Infinity, dryRun, onProgress } = options;
   const { record, confirmed } = scopeOf(options);
+  // A plain producer is an application itself, although it lists no receivers.
+  if (core.registry.events.size === 0) await requireOneApplication(core, OPERATION, options, within);
   // A declaration cannot be misspelt.
   await requireKnownNames(core, isEvent(options.event) ? { ...filter, eventName: undefined } : filter, within);
   const plan = (): Promise<PlannedRequest[]> => requestsFor(core, { ...filter, key }, within);

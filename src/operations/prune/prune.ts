@@ -10,6 +10,7 @@ import { type PruneBatch, pruneQueries, type PruneRequest } from "./queries.ts";
 import { howToForget } from "../../announcing/declarations.ts";
 import { databaseError, hasSqlState } from "../../storage/connection/errors.ts";
 import { requireCanChange, requireLimit } from "../shared/filters.ts";
+import { requireOneApplication } from "../shared/own_deliveries.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { CleanupPlan, ERASURE_STEPS, EXPIRY_STEPS } from "./cleanup_plan.ts";
 import { PruneCursors, scanAll, type Scanner } from "./prune_cursors.ts";
@@ -46,7 +47,7 @@ export interface PruneProgress extends Progress {
 export interface PruneEventsOptions {
   /**
    * Overrides the `retention` setting, and like it also deletes dead and orphaned deliveries. Does not shorten an
-   * event's own retention. It shortens another application's only if this outbox declares no events.
+   * event's own retention, or another application's.
    */
   readonly olderThan?: Duration;
   /** The reference time, for tests. Default: the database's clock. */
@@ -79,6 +80,7 @@ export interface PruneEventsOptions {
  *
  * @returns how many events were deleted, and how many deliveries with them
  * @throws {TypeError | RangeError} for an option out of range, naming it
+ * @throws {TypeError} for `olderThan`, if the outbox has no events or `app`, and several applications use the tables
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
  *
@@ -107,6 +109,10 @@ export async function pruneEvents(outbox: Outbox, options: PruneEventsOptions = 
     if (!hasSqlState(error, "57014")) throw error;
     throw databaseError("prune events", core.storage.address, error, { cause: "serverTimeout", code: "57014" });
   });
+  // Such a prune has no application of its own, so its age would replace the retention of them all.
+  if (olderThan !== undefined && core.registry.events.size === 0 && core.identity.app === DEFAULT_APP) {
+    await requireOneApplication(core, "prune events", null);
+  }
   // Erasures go by the clock whatever `now` says, so a search as of that time could miss them.
   const steps = [...now === undefined ? ERASURE_STEPS : [], ...EXPIRY_STEPS, "cancelStranded" as const];
   const plan = new CleanupPlan(core, steps, { retentionMs: policy.retentionMs, now });

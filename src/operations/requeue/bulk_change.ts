@@ -11,7 +11,7 @@ import {
   requireValidOptions,
 } from "../shared/filters.ts";
 import { requireFingerprint } from "../shared/fingerprint.ts";
-import { type NamingFilters, withoutForeignDeliveries } from "../shared/own_deliveries.ts";
+import { type NamingFilters, requireOneApplication, withoutForeignDeliveries } from "../shared/own_deliveries.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { confirmedCount } from "../shared/unchanged.ts";
 
@@ -63,6 +63,7 @@ export async function changeInBatches<Row extends { readonly id: string; readonl
 ): Promise<number> {
   const { limit = Infinity, rate, dryRun, signal, onProgress } = options;
   requireCanChange(core.storage, options, operation);
+  await requireOneApplication(core, operation, options);
   const { record } = scopeOf(options);
   const limiter = new BatchRateLimiter(core.clock, dryRun ? undefined : rate);
   const change = async (batch: readonly Row[]): Promise<number> => {

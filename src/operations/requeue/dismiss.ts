@@ -6,7 +6,6 @@ import { requireKeys, requireReason, requireStatus, requireValidOptions } from "
 import { scopeOf } from "../shared/preview.ts";
 import { warnOfUnknownReceivers } from "../shared/unknown_names.ts";
 import { changeInBatches, requireBulkOptions } from "./bulk_change.ts";
-import { requireOneApplication } from "../shared/own_deliveries.ts";
 import { requeueQueries } from "./queries.ts";
 
 /** Options of {@linkcode dismissDeliveries}. At least one filter is required, and all given filters must match. */
@@ -74,7 +73,6 @@ const STATUSES = ["dead", "orphaned"] as const;
 export async function dismissDeliveries(outbox: Outbox, options: DismissDeliveriesOptions): Promise<Dismissed> {
   const core = coreOf(outbox, OPERATION);
   requireOptions(options);
-  await requireOneApplication(core, OPERATION, options);
   // The fingerprint covers only an error's first line, so the note on a later line leaves it unchanged.
   const note = `Dismissed: ${options.reason}`;
   const dismiss = (batch: readonly EndedRecord[]): Promise<number> =>

@@ -42,6 +42,7 @@ const OPERATION = "retry deliveries";
  * @returns the number brought forward
  * @throws {RangeError} for a receiver that is not registered, or a limit or rate out of range
  * @throws {TypeError} for an unknown option, or an invalid id or fingerprint
+ * @throws {TypeError} if the outbox lists no receivers, none is named, and several applications use the tables
  * @throws the signal's reason when it aborts
  * @throws the database's error if a query fails
  *

@@ -55,21 +55,26 @@ export async function receiversToSpare(
   return [...owners.keys()].filter((key) => !core.registry.receivers.has(key));
 }
 
-/** @throws {TypeError} if neither the outbox nor the filters say which of several applications is meant */
+/**
+ * @param filters null for an operation that cannot name receivers
+ * @throws {TypeError} if neither the outbox nor the filters say which of several applications is meant
+ */
 export async function requireOneApplication(
   core: Pick<Core, "storage" | "registry">,
   operation: string,
-  filters: NamingFilters,
+  filters: NamingFilters | null,
+  within?: StorageTransaction,
 ): Promise<void> {
-  if (namesDeliveries(filters) || standsForApplication(core.registry)) return;
+  if (namesDeliveries(filters ?? {}) || standsForApplication(core.registry)) return;
+  const queries = core.storage.queries(applicationQueries);
   const profiles = profilesIn(
-    await core.storage.queries(applicationQueries).declarations(),
-    await core.storage.queries(applicationQueries).lastAnnouncements("background"),
-  )
-    .filter(({ receivers }) => receivers.length > 0);
+    await queries.declarations("background", within),
+    await queries.lastAnnouncements("background", within),
+  ).filter(({ receivers, events, isRetentionSet }) => receivers.length > 0 || isRetentionSet && events.length > 0);
   if (profiles.length === 0 || profiles.some((whole) => profiles.every((part) => mayBeOne(part, whole)))) return;
   throw new TypeError(
-    `Cannot ${operation}: several applications use these tables; name the receivers, or use one application's outbox`,
+    `Cannot ${operation}: several applications use these tables; ${filters ? "name the receivers, or " : ""}` +
+      "use one application's outbox, which a command takes from the module that you name",
   );
 }
 
@@ -82,7 +87,11 @@ function standsForApplication(registry: Registry): boolean {
   return registry.durableKeys.length > 0;
 }
 
-function mayBeOne(first: StoredProfile, second: StoredProfile): boolean {
-  if (first.app !== second.app) return overlaps(first, second);
-  return first.app !== DEFAULT_APP || first.events.some((event) => second.events.includes(event));
+function mayBeOne(part: StoredProfile, whole: StoredProfile): boolean {
+  const sharesEvent = part.events.some((event) => whole.events.includes(event));
+  // A plain producer may belong to any application that has its events, but cannot show that two of those are one.
+  if (part.receivers.length === 0) return sharesEvent || part.app === whole.app && part.app !== DEFAULT_APP;
+  if (whole.receivers.length === 0) return false;
+  if (part.app !== whole.app) return overlaps(part, whole);
+  return part.app !== DEFAULT_APP || sharesEvent;
 }

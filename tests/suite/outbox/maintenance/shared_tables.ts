@@ -16,6 +16,7 @@ import {
   type Receiver,
   receiver,
   requeueDead,
+  retryNow,
   unblockKey,
 } from "../../../../mod.ts";
 import { runOnce } from "../../../../src/relay/run_once.ts";
@@ -299,6 +300,17 @@ export const sharedTableCases: Cases = {
     assert.deepEqual(await cleanUp(), ["invoice.paid"]);
   },
 
+  "olderThan without an application is refused if the tables hold several": async (given) => {
+    const cleanUp = () => leftAfter(given, given.outbox([]), 31, { olderThan: { days: 30 } });
+    await ran(given, [on(Placed, "receipt")], app("shop", 365), Placed(null));
+    await fired(given, given.outbox([], { ...app("web", 365), events: [Placed] }), Placed(null));
+    await ran(given, [on(Placed, "receipt")], app("shop", 365));
+    assert.deepEqual(await cleanUp(), []);
+    await fired(given, given.outbox([], { ...app("audit", 3650), events: [Created] }), Created(null));
+    await assert.rejects(cleanUp(), /Cannot prune events: several applications use these tables; use one/);
+    assert.equal((await given.events()).length, 1);
+  },
+
   "a job without events prunes for an application that has turned pruning off": async (given) => {
     for (const name of [undefined, "billing"]) {
       await ran(given, [on(Paid, "ledger")], { ...app(name), settings: { prune: false } }, Paid(null));
@@ -460,7 +472,15 @@ export const sharedTableCases: Cases = {
       const withoutModule = given.outbox([]);
       assert.deepEqual(await dismissDeliveries(withoutModule, { ...dismissAll, dryRun: true }), { dismissed: 1 });
       const shop = await ran(given, [refusing(Placed, "receipt")], app(isNamed ? "shop" : undefined), Placed(null));
-      await assert.rejects(dismissDeliveries(withoutModule, dismissAll), /several applications use these tables/);
+      const refusal = /several applications use these tables/;
+      await assert.rejects(dismissDeliveries(withoutModule, dismissAll), refusal);
+      await assert.rejects(requeueDead(withoutModule), refusal);
+      await assert.rejects(retryNow(withoutModule), refusal);
+      await assert.rejects(pruneEvents(withoutModule, { olderThan: { days: 1 } }), refusal);
+      const cancellation = { event: Paid.name, reason: "not needed", dryRun: true };
+      await assert.rejects(cancelDeliveries(withoutModule, cancellation), refusal);
+      const named = { ...cancellation, receivers: ["ledger"] };
+      assert.deepEqual(await cancelDeliveries(withoutModule, named), { cancelled: 1 });
 
       assert.deepEqual(await requeueDead(shop), { requeued: 1 });
       await deliverPending(shop);

@@ -90,7 +90,6 @@ export const undeliveredCases: Cases = {
         assert.deepEqual(await left(given, shop), ["invoice dead 1"]);
         assert.deepEqual(await left(given, shop, { olderThan: { days: 1 } }), ["invoice dead 1"]);
         assert.deepEqual(await left(given, given.outbox([])), ["invoice dead 1"]);
-        assert.deepEqual(await left(given, given.outbox([]), { olderThan: { days: 1 } }), []);
       },
     ])
   )),
