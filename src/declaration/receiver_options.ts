@@ -131,8 +131,8 @@ export interface ReceiverOptions<Payload = any> {
    */
   readonly circuitBreaker?: boolean;
   /**
-   * Called after a failure of the handler is recorded, and when a delivery dies of `maxLapses`. Not called for other
-   * deliveries that die before their handler runs, such as those whose payload the schema rejects.
+   * Called after a failure of the handler is recorded, and when a delivery dies for any other reason, such as a payload
+   * that the schema rejects. The call is lost if the process crashes first.
    *
    * Runs outside the receiver's transaction, so its writes are not rolled back. Errors it throws are logged.
    */

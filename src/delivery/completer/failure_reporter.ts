@@ -2,7 +2,6 @@
  * Tells the application about an attempt that did not end in a recorded success, through the log and the receiver's
  * `onFailure` hook. `Completer` calls it after the write, so nothing here changes the delivery.
  */
-import { isIntake } from "../../declaration/receiver.ts";
 import type { DeliveryFailure } from "../../declaration/receiver_options.ts";
 import { describeDuration } from "../../util/duration.ts";
 import { dateOf } from "../../util/instant.ts";
@@ -209,8 +208,8 @@ function warnOfCappedWait({ outcome, delivery }: Attempt, { maxRetryAfterMs }: R
 }
 
 /**
- * Calls the receiver's hook, and waits for it up to the receiver's timeout. Skips refused payloads and stale
- * statements, because those are not the receiver's failure. Refusing events is the intake's job, so it does report them.
+ * Calls the receiver's hook, and waits for it up to the receiver's timeout. A refused payload or a stale statement is
+ * not the receiver's failure, so it is reported only if the delivery is dead.
  */
 async function callOnFailure(
   { outcome, receiver, delivery, number, timeoutMs }: Attempt,
@@ -219,8 +218,7 @@ async function callOnFailure(
 ): Promise<void> {
   const onFailure = receiver?.policy.onFailure;
   if (onFailure === undefined) return;
-  const isRefusedByIntake = outcome?.kind === "undecodable" && status === "dead" && isIntake(receiver!);
-  if (outcome?.kind !== "failed" && outcome?.kind !== "lapsedTooOften" && !isRefusedByIntake) return;
+  if (outcome!.kind !== "failed" && status !== "dead") return;
   const { event, fence, receiverKey, target } = delivery;
   const failure: DeliveryFailure = {
     deliveryId: fence.id,
@@ -233,7 +231,7 @@ async function callOnFailure(
     // The stored text, which also explains an expired `giveUpAfter`.
     error: stored,
   };
-  const returned = Promise.try(onFailure, withCause(failure, thrownBy(outcome)));
+  const returned = Promise.try(onFailure, withCause(failure, thrownBy(outcome!)));
   const calling = requireSuccess(returned, "onFailure").catch((error) => {
     log.error("onFailure of receiver {receiver} failed with {error}; the delivery is unaffected", {
       receiver: receiverKey,

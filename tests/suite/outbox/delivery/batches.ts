@@ -56,10 +56,13 @@ export const batchCases: Cases = {
     assert.deepEqual(await deliverPending(outbox), { succeeded: 2, failed: 1, dead: 1 });
     const rows = await given.rows();
     assert.deepEqual(rows.map(({ status }) => status), ["succeeded", "failed", "dead", "succeeded"]);
-    assert.deepEqual(told.sort(), [
-      `${rows[1]!.id} Error: no luck`,
-      `${rows[2]!.id} PermanentFailure: no such product`,
-    ]);
+    assert.deepEqual(
+      told.sort(),
+      [
+        `${rows[1]!.id} Error: no luck`,
+        `${rows[2]!.id} PermanentFailure: no such product`,
+      ].sort(),
+    );
   },
 
   "a throw fails and retries every item": async (given) => {

@@ -125,17 +125,36 @@ export const onFailureCases: Cases = {
     assert.deepEqual(failures, []);
   },
 
-  "is not called for undecodable or orphaned rows": async (given) => {
+  "is called once for a payload that no release accepts, and not for an orphan": async (given) => {
     const { failures, options } = told();
     const before = given.outbox([onOrder("mail", () => {}, options), onOrder("gone", () => {}, options)]);
     await given.fire(before, order());
     const Stricter = event("orders.placed", { schema: z.object({ orderId: z.string() }) });
     const outbox = given.outbox([receiver(Stricter, "mail", () => {}, options)]);
+    await deliverPending(outbox);
+    assert.equal(failures.length, 0);
     assert.deepEqual(await drainOutbox(outbox), { dead: 1, orphaned: 1 });
-    assert.deepEqual(failures, []);
+    assert.deepEqual(failures.map(brief), ["1 dead"]);
+    assert.equal(failures[0]!.error, (await given.row("mail")).lastError);
+    assert.match(String(failures[0]!.cause), /orderId/);
   },
 
-  "is called for a timeout but not for a row that needs another release": async (given) => {
+  "is called when a row dies because the release that it needs never came": async (given) => {
+    const { failures, options } = told();
+    const Newer = event("orders.placed", { version: 2 });
+    const Shipped = event("orders.shipped");
+    const ahead = given.outbox([receiver([Newer, Shipped], "mail", () => {})]);
+    await given.fire(ahead, Newer({}));
+    await given.fire(ahead, Shipped({}));
+    assert.deepEqual(await drainOutbox(given.outbox([onOrder("mail", () => {}, options)])), { dead: 2 });
+    assert.deepEqual(failures.map(({ eventName, status }) => `${eventName} ${status}`).toSorted(), [
+      "orders.placed dead",
+      "orders.shipped dead",
+    ]);
+    for (const { error } of failures) assert.match(error, /deploy the release that does/);
+  },
+
+  "is called for a timeout but not for a row that waits for another release": async (given) => {
     const { failures, options } = told({ timeout: { milliseconds: 40 } });
     const hangs = () => new Promise<never>(() => {});
     const all = receiver(anyEvent, "audit", () => {}, options);
