@@ -1,6 +1,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { EventEmitter } from "node:events";
 import { CONNECTION_PROBE, hasMethods } from "../firing/join_orm.ts";
 import { type DatabaseKind, isPlainBegin } from "../storage/connection/boundaries.ts";
+import { followSharedPool } from "../storage/connection/shared_pg_pools.ts";
 import { errorType, logger } from "../util/log.ts";
 import type { LentConnection, OrmAdapter, OrmPool } from "./adapter.ts";
 import { lentConnection } from "./lent_connection.ts";
@@ -123,6 +125,7 @@ export function lendThrough(pool: OrmPool): void {
 }
 
 function lendThroughPg(pool: PgPool): void {
+  if (hasMethods<EventEmitter>(pool, "on")) followSharedPool(pool);
   const { connect } = pool;
   pool.connect = (...args) => {
     // The callback form serves `pool.query`, which is never part of a transaction.

@@ -60,6 +60,27 @@ it("pg: joining rejects unbalanced transactions and accepts balanced ones", asyn
   }
 });
 
+it("pg: beneath an ORM that hides its client, only the joined transaction's COMMIT reports a rollback", async () => {
+  await using place = await freshSchema(url);
+  const pool = new Pool({ connectionString: url });
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => pool.end());
+  const storage = postgresStorage(pool, { schema: place.schema });
+  const outbox = cleanup.use(createOutbox({ storage, receivers: [], events: [Happened] }));
+  await storage.migrate();
+  const checkOut = async () => cleanup.adopt(await pool.connect(), (client) => client.release());
+  const [joined, unrelated] = [await checkOut(), await checkOut()];
+  for (const client of [joined, unrelated]) await client.query("begin");
+  const asPrisma = {
+    $queryRawUnsafe: async (text: string, ...values: string[]) => (await joined.query(text, values)).rows,
+  };
+  await fire(joinTransaction(outbox, asPrisma), Happened(null));
+  for (const client of [joined, unrelated]) await assert.rejects(client.query("select 1 / 0"), /division by zero/);
+
+  await assert.rejects(joined.query("commit"), /a statement in it had failed/);
+  assert.equal((await unrelated.query("commit")).command, "ROLLBACK");
+});
+
 it("pg: a COMMIT resolves only if the joined transaction was stored whole", async () => {
   await using place = await freshSchema(url);
   const storage = backendOf(postgresStorage(url, { schema: place.schema }));

@@ -241,6 +241,33 @@ export function ormContract(name: OrmName, options: { prepare?: false } = {}): v
           });
         }
 
+        // Only Postgres rolls back the whole transaction after a failed statement. This PGlite is too old to say so.
+        for (const order of isSqlite || isOnMysql(name) || isPglite ? [] : ["before", "after"]) {
+          it(`rejects the commit if the application catches its own database error ${order} a fire`, async () => {
+            const committing = orm.transaction(async (trx) => {
+              const failStatement = () => Promise.try(() => orm.raw(trx, "select * from missing", [])).catch(() => {});
+              await orm.insert(trx, 1);
+              if (order === "before") await failStatement();
+              await fire(joinTransaction(hasAdapter ? outbox : withoutAdapter, trx), Placed({ id: 1 })).catch(() => {});
+              if (order === "after") await failStatement();
+            });
+            await assert.rejects(committing, saying(/had failed|rolled back|aborted|missing/i));
+            await assertStored([]);
+          });
+        }
+
+        if (ON_PG.some((one) => one === name)) {
+          it("rejects the commit after raw SQL has committed a part of the change", async () => {
+            const committing = orm.transaction(async (trx) => {
+              await fire(joinTransaction(hasAdapter ? outbox : withoutAdapter, trx), Placed({ id: 1 }));
+              await orm.raw(trx, "commit", []);
+              await orm.raw(trx, "insert into orders (id) values (1)", []);
+            });
+            await assert.rejects(committing, saying(/TransactionEndedEarly|ended/));
+            await waitFor(() => notified.length > 0, { what: "the on-commit receiver" });
+          });
+        }
+
         it("refuses the root object and an ended transaction", async () => {
           const target = hasAdapter ? outbox : withoutAdapter;
           await assert.rejects(

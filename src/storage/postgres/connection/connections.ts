@@ -61,6 +61,7 @@ import { PrepareSetting } from "./prepare_setting.ts";
 import { type CommitMode, RelayPools } from "./relay_pools.ts";
 import { POOL_CLOSE_TIMEOUT_MS, settlesWithin } from "../drivers/timers.ts";
 import { UrlSource } from "./url_source.ts";
+import { followSharedPool } from "../../connection/shared_pg_pools.ts";
 import { StandbyWatch } from "../../connection/standby_watch.ts";
 import { NO_STANDBY, type StandbyState } from "../../contract/standby.ts";
 import { inspectStandby, mayWrite, warnIfWaitCancelled } from "./standby.ts";
@@ -158,6 +159,7 @@ export class Connections<Tx> {
           "Cannot use maxConnections with a shared client: set the client's own max, or pass a factory",
         );
       }
+      if (isPgPool(source)) followSharedPool(source);
       this.#factory = null;
       this.#relayPools = null;
       this.#work = this.#withinServerLimit(client, true);

@@ -13,11 +13,13 @@ import { TransactionEndedEarly } from "../../../errors.ts";
 import { isPromise } from "../../../util/realm.ts";
 import { boundariesIn, type Boundary } from "../../connection/boundaries.ts";
 import type { QueryHandle } from "../../connection/query_handle.ts";
+import { sharedConnectionsInUse } from "../../connection/shared_pg_pools.ts";
 import { Uncommitted } from "../drivers/errors.ts";
 import { isIdlePgConnection, isPgConnection } from "../drivers/pg_shapes.ts";
 import { checkReplies } from "../drivers/pg_replies.ts";
 import { isPgliteTransaction } from "../drivers/pglite.ts";
 import { checkPgClient, checkQuery, fieldKey } from "../drivers/private_members.ts";
+import { setsMark } from "../statements/fragments/session.ts";
 
 /** The live result of watching one transaction. */
 export interface EndWatch {
@@ -43,9 +45,16 @@ export function watchEnd(handle: unknown): EndWatch | undefined {
   return watchTemplateHandle(handle, new SqlTextWatch(expectedEnds));
 }
 
-/** Watches the `pg` client beneath an ORM's transaction, so that the ORM's own COMMIT reports what went wrong. */
+/**
+ * Watches the `pg` client beneath an ORM's transaction, so that the ORM's own COMMIT reports what went wrong. An ORM
+ * such as Prisma hides its client. In a shared pool, that is the one through which the transaction's mark passes.
+ */
 export async function watchBeneath({ pgClient }: QueryHandle): Promise<void> {
-  const client = await pgClient?.();
+  if (pgClient === undefined) sharedConnectionsInUse.forEach(intercept);
+  else watchIfOpen(await pgClient());
+}
+
+function watchIfOpen(client: unknown): void {
   if (isPgConnection(client) && !isIdlePgConnection(client)) watchPg(client as PgClient);
 }
 
@@ -67,18 +76,20 @@ const pgWatches = new WeakMap<object, PgWatch>();
 /** The connections whose joined transaction has yet to get a COMMIT or ROLLBACK. Unlike a watch, needs no protocol. */
 const uncommitted = new WeakSet<object>();
 
-/** Makes the client's next COMMIT reject if the server answers it with a rollback, or its watch objects. */
-export function checkCommit(client: object): void {
-  const connection = (client as PgClient).connection ?? client;
-  uncommitted.add(connection);
-  checkReplies(client, (first, commands) => replyError(connection, first, commands));
+/** Makes the COMMIT of a joined transaction reject if the server answers it with a rollback, or its watch objects. */
+function intercept(client: PgClient): void {
+  checkReplies(client, {
+    onSend: (text) => setsMark(text) && watchIfOpen(client),
+    check: (first, commands) => replyError(client.connection ?? client, first, commands),
+  });
 }
 
 function watchPg(client: PgClient): EndWatch | undefined {
   // A joined client may come from another copy of the driver than the storage's pool.
   checkPgClient(client);
   const { connection } = client;
-  checkCommit(client);
+  uncommitted.add(connection ?? client);
+  intercept(client);
   if (typeof connection?.prependListener !== "function") return undefined;
   const latest = pgWatches.get(connection);
   if (latest?.hasEnded === false) return latest;

@@ -1,6 +1,5 @@
 import type { QueryHandle } from "../../connection/query_handle.ts";
-import { checkCommit, watchBeneath } from "../connection/transaction_watch.ts";
-import { abortedPgConnections } from "./pg_checkouts.ts";
+import { watchBeneath } from "../connection/transaction_watch.ts";
 import { type Joined, type Parameter, rollbackTo, type Row } from "./client.ts";
 
 /** The last statement queued on each transaction. ORMs do not promise to send concurrent statements in order. */
@@ -15,14 +14,8 @@ export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
     parameters: readonly Parameter[] = [],
     columnNames: readonly string[] = [],
   ): Promise<Row[]> => {
-    const send = async (): Promise<Row[]> => {
-      try {
-        return (await orm.query(text, [...parameters], columnNames)).map((row) => Object.values(row));
-      } catch (error) {
-        if (orm.pgClient === undefined) await checkHiddenCommit(orm);
-        throw error;
-      }
-    };
+    const send = async (): Promise<Row[]> =>
+      (await orm.query(text, [...parameters], columnNames)).map((row) => Object.values(row));
     const sent = queues.get(orm.trx as object)?.then(send, send) ?? send();
     queues.set(orm.trx as object, sent);
     return sent;
@@ -47,17 +40,4 @@ export function joinOrm<Tx>(orm: QueryHandle, depth = 0): Joined<Tx> {
       }
     },
   };
-}
-
-/**
- * Call after a statement has aborted the transaction of an ORM that hides its connection. Prisma would take the answer
- * to its COMMIT for a success. If it shares a storage's pool, its connection is among the aborted ones there.
- */
-async function checkHiddenCommit(orm: QueryHandle): Promise<void> {
-  // The server reports a connection's state after the error, so only the next statement's failure makes it known.
-  try {
-    await orm.query("select 'open' as state", [], ["state"]);
-  } catch {
-    for (const connection of abortedPgConnections()) checkCommit(connection);
-  }
 }

@@ -7,7 +7,6 @@ import {
   type PgOptions,
   type PgPool,
   type PgPoolConnection,
-  statusOf,
   type WithSocket,
 } from "./pg_shapes.ts";
 
@@ -25,11 +24,6 @@ export function trackCheckouts(pool: PgPool<unknown>): void {
 export function holdsFullPool(connection: PgConnection): () => boolean {
   const checkout = checkouts.get(connection);
   return () => checkout !== undefined && checkouts.get(connection) === checkout && isFull(checkout.pool);
-}
-
-/** The connections of the storages' pools that are checked out, and whose transaction is aborted. */
-export function abortedPgConnections(): object[] {
-  return [...checkouts.keys()].filter((connection) => statusOf(connection as PgConnection) === "E");
 }
 
 /** Whether requests are waiting for one of the pool's connections. */

@@ -4,8 +4,13 @@
  */
 import { boundariesIn, type Boundary } from "../../connection/boundaries.ts";
 
-/** Returns the error for a text that has succeeded, if any. `commands` has the server's tag for each statement. */
-export type ReplyCheck = (first: Boundary, commands: readonly unknown[]) => Error | undefined;
+/** What is told of a client's queries. */
+export interface QueryHooks {
+  /** Called before each text is sent. */
+  onSend(text: string): void;
+  /** Returns the error for a text that has succeeded, if any. `commands` has the server's tag for each statement. */
+  check(first: Boundary, commands: readonly unknown[]): Error | undefined;
+}
 
 type Query = (...args: unknown[]) => unknown;
 type Callback = (error: unknown, result?: unknown) => void;
@@ -23,7 +28,7 @@ const wrappers = new WeakSet<Query>();
  * Wraps the client's `query`, once. Every text is still sent, because only the reply shows what it did: a test library
  * may have replaced it with a savepoint.
  */
-export function checkReplies(client: object, check: ReplyCheck): void {
+export function checkReplies(client: object, { onSend, check }: QueryHooks): void {
   // Read by descriptor to get the driver's function even if the client is a guard's proxy.
   const own: Query | undefined = Object.getOwnPropertyDescriptor(client, "query")?.value;
   if (own !== undefined && wrappers.has(own)) return;
@@ -33,7 +38,9 @@ export function checkReplies(client: object, check: ReplyCheck): void {
     // Looked up on each call, since tracers and test libraries patch the prototype at any time.
     const send: Query = (...given) => (own ?? prototype.query).apply(this, given);
     const config: QueryConfig = typeof args[0] === "string" ? { text: args[0] } : Object(args[0]);
-    const [first] = typeof config.text === "string" && !config.submit ? boundariesIn(config.text) : [];
+    if (typeof config.text !== "string") return send(...args);
+    onSend(config.text);
+    const [first] = config.submit ? [] : boundariesIn(config.text);
     if (first === undefined) return send(...args);
 
     const errorOf = (result: unknown): Error | undefined =>

@@ -69,11 +69,6 @@ export function isPgConnection(value: unknown): value is PgConnection {
 
 /** Whether the connection reports no open transaction. Always false before `pg` 8.18. */
 export function isIdlePgConnection(client: PgConnection): boolean {
-  return statusOf(client) === "I";
-}
-
-/** The transaction status of the last reply: I (idle), T (open) or E (aborted). */
-export function statusOf(client: PgConnection): unknown {
   const { getTransactionStatus } = client as { getTransactionStatus?: () => unknown };
-  return typeof getTransactionStatus === "function" ? getTransactionStatus.call(client) : undefined;
+  return typeof getTransactionStatus === "function" && getTransactionStatus.call(client) === "I";
 }

@@ -9,7 +9,7 @@ import { variants } from "../../sql/statement.ts";
 import { stampOrNull } from "../timestamps.ts";
 import { appendOne } from "./append_one.ts";
 import { digestOf, dueTimeOf, NEW_DELIVERIES, newDeliveriesIn } from "./fragments/deliveries.ts";
-import { DATABASE_ID, isInMarkedTransaction, MARK, STANDBY_SERVER } from "./fragments/session.ts";
+import { DATABASE_ID, isInMarkedTransaction, MARK, setMark, STANDBY_SERVER } from "./fragments/session.ts";
 import * as parameter from "./parameter.ts";
 import { statement } from "./statement.ts";
 
@@ -171,7 +171,7 @@ export function fireStatements(owed: string) {
         // Shows whether a `pg` connection may prepare.
         pid: text("pg_backend_pid()"),
         newMark: nullable(
-          text(`case when not ${isInMarkedTransaction(mark)} then set_config('owed.joined', ${mark}, true) end`),
+          text(`case when not ${isInMarkedTransaction(mark)} then ${setMark(mark)} end`),
         ),
       }),
     }),

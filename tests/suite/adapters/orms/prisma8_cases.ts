@@ -101,6 +101,22 @@ export function prisma8Cases(): void {
       assert.deepEqual(await app.billed(), [1, 2]);
     });
 
+    it("rejects the commit after a caught error, also with cursors and if only the adapter has its pool", async () => {
+      await using app = await application();
+      const pool = new Pool({ connectionString: app.url });
+      await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
+      await using db = postgres({ contract, pg: pool, log, cursor: {} });
+      const storage = withOrm(app.storage, prismaAdapter(db, pool));
+      await using outbox = createOutbox({ storage, receivers: [bill] });
+      const committing = db.transaction(async (trx) => {
+        await trx.orm.public.Order.create({ id: 1 });
+        await fire(joinTransaction(outbox, trx), Placed({ id: 1 }));
+        await trx.orm.public.Order.create({ id: 1 }).catch(() => {});
+      });
+      await assert.rejects(committing, ({ cause }: Error) => /a statement in it had failed/.test(String(cause)));
+      assert.deepEqual(await app.billed(), []);
+    });
+
     it("serves a first query that arrives behind a poolful of the outbox's transactions", async () => {
       await using app = await application();
       const ids = [1, 2, 3, 4, 5, 6];

@@ -22,6 +22,18 @@ export function isInMarkedTransaction(mark: string): string {
   return `coalesce(${stored} between left(${mark}, 36) and ${mark}, ${mark} is null)`;
 }
 
+const SET_MARK = "set_config('owed.joined'";
+
+/** An expression that gives this transaction the mark. */
+export function setMark(mark: string): string {
+  return `${SET_MARK}, ${mark}, true)`;
+}
+
+/** Whether a statement's text has `setMark`, and so is sent in a joined transaction. */
+export function setsMark(text: string): boolean {
+  return text.includes(SET_MARK);
+}
+
 /**
  * Makes the marked transaction fail at its COMMIT, when the server runs the query of a held cursor. Rolling back to a
  * savepoint drops the cursor. Outside that transaction none is declared, since it would outlive its commit.
