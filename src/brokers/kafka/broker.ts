@@ -63,11 +63,11 @@ const WITHOUT_ADMIN = "this producer cannot ask; with kafkajs, pass { admin: () 
 
 /**
  * Publishes to Kafka. The message key is the partition key, which keeps an aggregate's events in order. A message is
- * confirmed when all in-sync replicas have it (`acks: -1`). On a cluster, a topic with one replica or with
- * `min.insync.replicas=1` is refused with `TopicUnavailable`, and one that the producer would create on demand gets
- * three replicas, of which a write needs two. Messages sent while a batch is in flight form the next batch. An
- * oversized or invalid message is dead, without affecting the rest of its batch. Binary-mode CloudEvents use the Kafka
- * binding: `ce_` headers with plain text values.
+ * confirmed when all in-sync replicas have it (`acks: -1`). A compacted topic is refused with `TopicUnavailable`. On a
+ * cluster, so is a topic with one replica, `min.insync.replicas=1` or unclean leader election, and one that the
+ * producer would create on demand gets three replicas, of which a write needs two. Messages sent while a batch is in
+ * flight form the next batch. An oversized or invalid message is dead, without affecting the rest of its batch.
+ * Binary-mode CloudEvents use the Kafka binding: `ce_` headers with plain text values.
  *
  * @param producer a function that creates a producer of `@platformatic/kafka` without serializers. The broker closes
  * it, and replaces it if a topic makes no progress. Or such a producer itself, which the caller must close

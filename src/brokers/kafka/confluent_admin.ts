@@ -1,7 +1,7 @@
 import { allowsTopicCreation, fetchMetadata, requireConnected } from "./confluent.ts";
 import { UNKNOWN_TOPIC_OR_PARTITION } from "./errors.ts";
 import type { KafkaProducer } from "./producer.ts";
-import { type NewTopic, type PartitionNodes, throwFirst, type TopicAdmin } from "./topic_admin.ts";
+import { type NewTopic, type PartitionNodes, type Setting, throwFirst, type TopicAdmin } from "./topic_admin.ts";
 
 const TIMEOUT_MS = 5000;
 
@@ -60,8 +60,8 @@ export class ConfluentAdmin implements TopicAdmin {
   }
 
   /** The client has no request for settings. */
-  minInSyncOf(): Promise<undefined> {
-    return Promise.resolve(undefined);
+  settingsOf(): Promise<readonly Setting[]> {
+    return Promise.resolve([]);
   }
 
   createsTopics(): boolean {

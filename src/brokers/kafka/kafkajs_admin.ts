@@ -2,10 +2,9 @@ import { replyWithin, timeouts } from "../shared/timeouts.ts";
 import { ClientsInUse } from "./clients_in_use.ts";
 import { rejectionOf } from "./errors.ts";
 import {
-  MIN_IN_SYNC,
-  minInSyncIn,
   type NewTopic,
   type PartitionNodes,
+  type Setting,
   throwFirst,
   TOPIC_RESOURCE,
   type TopicAdmin,
@@ -60,11 +59,11 @@ export class KafkaJsAdmin implements TopicAdmin {
     return this.#ask(async (admin) => (await admin.describeCluster()).brokers.length);
   }
 
-  async minInSyncOf(topic: string): Promise<number | undefined> {
-    const request = { resources: [{ type: TOPIC_RESOURCE, name: topic, configNames: [MIN_IN_SYNC] }] };
+  async settingsOf(topic: string, names: readonly string[]): Promise<readonly Setting[]> {
+    const request = { resources: [{ type: TOPIC_RESOURCE, name: topic, configNames: names }] };
     const { resources } = await this.#ask((admin) => admin.describeConfigs({ ...request, includeSynonyms: false }));
     const entries: { configName: string; configValue: string | null }[] = resources[0].configEntries;
-    return minInSyncIn(entries.map(({ configName, configValue }) => ({ name: configName, value: configValue })));
+    return entries.map(({ configName, configValue }) => ({ name: configName, value: configValue }));
   }
 
   /** The producer's `allowAutoTopicCreation` cannot be read, and is on by default. */

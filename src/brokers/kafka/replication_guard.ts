@@ -15,7 +15,7 @@ import {
   UNKNOWN_TOPIC_OR_PARTITION,
 } from "./errors.ts";
 import { notConnected } from "./producer.ts";
-import { MIN_IN_SYNC, type PartitionNodes, type TopicAdmin } from "./topic_admin.ts";
+import { CLEANUP_POLICY, MIN_IN_SYNC, type PartitionNodes, type TopicAdmin, UNCLEAN_ELECTION } from "./topic_admin.ts";
 
 /** A message outlives the loss of a node if this many have it. */
 const SAFE_COPIES = 2;
@@ -30,6 +30,39 @@ const NEW_TOPIC = { tries: 25, everyMs: 200 };
 
 const HARMLESS = "if the service is durable in its own way";
 
+/** A setting of a topic that can lose confirmed messages. */
+interface Rule {
+  readonly name: string;
+  /** The value to advise. */
+  readonly safe: string;
+  isLossy(value: string): boolean;
+  /** What a lossy value does to the messages. */
+  readonly effect: string;
+  readonly harmless: string;
+}
+
+const SINGLE_NODE_RULES: readonly Rule[] = [{
+  name: CLEANUP_POLICY,
+  safe: "delete",
+  isLossy: (value) => value.includes("compact"),
+  effect: "Kafka keeps only the latest one of each key",
+  harmless: "if consumers need no others",
+}];
+
+const CLUSTER_RULES: readonly Rule[] = [{
+  name: MIN_IN_SYNC,
+  safe: `${SAFE_COPIES}`,
+  isLossy: (value) => Number(value) < SAFE_COPIES,
+  effect: "one node confirms them alone once the others lag",
+  harmless: HARMLESS,
+}, {
+  name: UNCLEAN_ELECTION,
+  safe: "false",
+  isLossy: (value) => value === "true",
+  effect: "a replica that lacks them can become the leader",
+  harmless: HARMLESS,
+}, ...SINGLE_NODE_RULES];
+
 /** What one look at a topic has shown. */
 interface Verdict {
   readonly risk?: LossRisk;
@@ -41,15 +74,17 @@ interface Topic {
   readonly verdict: ServerState<Verdict>;
   /** Times are monotonic milliseconds. */
   latest?: (Verdict & { readonly at: number }) | undefined;
-  minInSync?: number | undefined;
+  /** The values that were last read, by name. */
+  settings?: ReadonlyMap<string, string | null> | undefined;
   /** When the settings could last not be read. */
   deniedAt?: number;
 }
 
 /**
- * Keeps messages out of a cluster's topics that would lose them with one node: those with one replica, and those that
- * confirm a write once their leader is the only replica in sync. It creates the topics that Kafka would otherwise
- * create on demand, because Kafka's defaults have both faults.
+ * Keeps messages out of compacted topics, and out of a cluster's topics that would lose them with one node: those with
+ * one replica, those that confirm a write once their leader is the only replica in sync, and those that elect a leader
+ * that is not in sync. It creates the topics that Kafka would otherwise create on demand, because Kafka's defaults are
+ * unsafe on a cluster.
  */
 export class ReplicationGuard {
   readonly #admin: TopicAdmin;
@@ -111,17 +146,17 @@ export class ReplicationGuard {
       partitions = await this.#partitionsOfNew(name);
     }
     if (partitions.some(({ replicas }) => replicas.length < SAFE_COPIES)) {
-      if (await this.#isSingleNode()) return { basis: "singleNode" };
+      if (await this.#isSingleNode()) {
+        const risk = await this.#riskInSettings(name, topic, SINGLE_NODE_RULES);
+        return risk ? { risk } : { basis: "singleNode" };
+      }
       const remedy = `raise its replication factor to 3 with kafka-reassign-partitions.sh, and set ${MIN_IN_SYNC}=2`;
       return { risk: { reason: "a partition has only one replica", remedy, harmless: HARMLESS } };
     }
     this.#isCluster = true;
-    const minInSync = await this.#minInSyncOf(name, topic);
-    if (minInSync !== undefined) {
-      if (minInSync >= SAFE_COPIES) return { basis: "settings" };
-      const reason = `with ${MIN_IN_SYNC}=${minInSync}, one node confirms them alone once the others lag`;
-      return { risk: { reason, remedy: `set ${MIN_IN_SYNC}=2 on the topic`, harmless: HARMLESS } };
-    }
+    const risk = await this.#riskInSettings(name, topic, CLUSTER_RULES);
+    if (risk) return { risk };
+    if (topic.settings?.get(MIN_IN_SYNC)) return { basis: "settings" };
     if (partitions.every(({ isr }) => isr.length >= SAFE_COPIES)) return { basis: "replicasInSync" };
     const remedy = `bring the others back, and check that the topic has ${MIN_IN_SYNC}=2`;
     return { risk: { reason: "a partition has fewer than two replicas in sync", remedy } };
@@ -132,22 +167,37 @@ export class ReplicationGuard {
     return !this.#isCluster;
   }
 
-  async #minInSyncOf(name: string, topic: Topic): Promise<number | undefined> {
-    if (performance.now() - (topic.deniedAt ?? -Infinity) < DENIAL_LASTS_MS) return topic.minInSync;
+  async #riskInSettings(name: string, topic: Topic, rules: readonly Rule[]): Promise<LossRisk | undefined> {
+    const isDenied = performance.now() - (topic.deniedAt ?? -Infinity) < DENIAL_LASTS_MS;
+    if (!isDenied) await this.#readSettings(name, topic, rules);
+    for (const rule of rules) {
+      const value = topic.settings?.get(rule.name);
+      if (!value || !rule.isLossy(value)) continue;
+      const reason = `with ${rule.name}=${value}, ${rule.effect}`;
+      return { reason, remedy: `set ${adviceOf(rule)} on the topic`, harmless: rule.harmless };
+    }
+    return undefined;
+  }
+
+  async #readSettings(name: string, topic: Topic, rules: readonly Rule[]): Promise<void> {
     let reason = "the client or the service does not report it";
     try {
-      topic.minInSync = await this.#admin.minInSyncOf(name);
+      const settings = await this.#admin.settingsOf(name, rules.map((rule) => rule.name));
+      topic.settings = new Map(settings.map(({ name, value }) => [name, value]));
     } catch (error) {
       if (hasCode(error, TOPIC_AUTHORIZATION_FAILED)) {
-        topic.minInSync = undefined;
+        topic.settings = undefined;
         reason = `${describeClientError(error)}; grant DESCRIBE_CONFIGS on the topics`;
       } else if (hasCode(error, LEADER_NOT_AVAILABLE)) {
         reason = "kafkajs reads no settings while a partition of any topic is offline";
+      } else if (!this.#isCluster) {
+        // A gateway or an emulator looks like a single node, and may not implement the request.
+        reason = describeClientError(error);
       } else throw error;
       topic.deniedAt = performance.now();
     }
-    if (topic.minInSync === undefined) this.#guard.skip(`check that topics have ${MIN_IN_SYNC}=2`, reason);
-    return topic.minInSync;
+    const unknown = rules.filter((rule) => !topic.settings?.get(rule.name));
+    if (unknown.length > 0) this.#guard.skip(`check that topics have ${unknown.map(adviceOf).join(", ")}`, reason);
   }
 
   /** Returns false if the cluster does not allow it. Nodes that are down can be given replicas, so three come first. */
@@ -176,4 +226,8 @@ export class ReplicationGuard {
       await systemClock.sleep(NEW_TOPIC.everyMs);
     }
   }
+}
+
+function adviceOf({ name, safe }: Rule): string {
+  return `${name}=${safe}`;
 }

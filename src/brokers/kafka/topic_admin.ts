@@ -6,8 +6,16 @@ export interface PartitionNodes {
 }
 
 export const MIN_IN_SYNC = "min.insync.replicas";
+export const UNCLEAN_ELECTION = "unclean.leader.election.enable";
+export const CLEANUP_POLICY = "cleanup.policy";
 /** Kafka's code for a topic, in a request about settings. */
 export const TOPIC_RESOURCE = 2;
+
+/** One of a topic's settings. */
+export interface Setting {
+  readonly name: string;
+  readonly value: string | null;
+}
 
 /** A topic to create, with the cluster's default number of partitions. */
 export interface NewTopic {
@@ -22,17 +30,11 @@ export interface TopicAdmin {
   partitionsOf(topic: string): Promise<readonly PartitionNodes[]>;
   /** Counts only the nodes that are up. */
   countNodes(): Promise<number>;
-  /** The topic's `min.insync.replicas`. Undefined if the client or the service cannot tell. */
-  minInSyncOf(topic: string): Promise<number | undefined>;
+  /** Leaves out what the client or the service cannot tell. Redpanda, for one, replicates in another way. */
+  settingsOf(topic: string, names: readonly string[]): Promise<readonly Setting[]>;
   /** Whether a send would make Kafka create a missing topic, with its own defaults. */
   createsTopics(): boolean;
   create(topic: NewTopic): Promise<void>;
-}
-
-/** Finds `min.insync.replicas` in a reply. Services that replicate in another way, such as Redpanda, leave it out. */
-export function minInSyncIn(settings: readonly { name: string; value: string | null }[]): number | undefined {
-  const value = settings.find(({ name }) => name === MIN_IN_SYNC)?.value;
-  return value ? Number(value) : undefined;
 }
 
 /** Both `kafkajs` and Confluent's client report a topic that was not created in an aggregate error. */

@@ -12,6 +12,10 @@ import { placeWithTopic } from "./workload.ts";
 
 const OTHER = "order.shipped";
 const REFUSED = /^TopicUnavailable: .*order\.placed" of kafka: confirmed messages can be lost, .*acceptLoss: true/;
+const LOSSY_SETTINGS = [
+  ["unclean.leader.election.enable", "true", "false"],
+  ["cleanup.policy", "compact,delete", "delete"],
+] as const;
 
 /** Topics that would lose confirmed messages with one node. The cluster must have three, which stay up. */
 export function lossyTopicsSuite(client: KafkaClient, cluster: () => Promise<Kraft>): void {
@@ -73,15 +77,30 @@ export function lossyTopicsSuite(client: KafkaClient, cluster: () => Promise<Kra
       await setMinInSync("2");
       await untilSent(place.broker, message(1));
     });
+
+    for (const [name, value, safe] of LOSSY_SETTINGS) {
+      it(`get no message with ${name}=${value}, unless loss is accepted`, async () => {
+        const kafka = await cluster();
+        await using place = await placeWithTopic(client, kafka, { config: { [name]: value } });
+        assert.match(
+          await untilRefused(place),
+          new RegExp(`with ${name}=${value}, .*; set ${name}=${safe} on the topic`),
+        );
+        assert.equal(await countStored(kafka, place), 0);
+
+        await using accepting = openPlace(client, kafka.brokers, { prefix: place.prefix, acceptLoss: true });
+        await untilSent(accepting.broker, message(1, { key: "k" }));
+      });
+    }
   });
 }
 
 /** Sends until the topic is refused, and returns the error's text. */
-async function untilRefused({ broker }: Place): Promise<string> {
+export async function untilRefused({ broker }: Place): Promise<string> {
   let outcome = "";
   await waitFor(async () => {
     moveClock(timeouts.serverStateMs);
-    outcome = await send(broker, message(0)).then(() => "confirmed", String);
+    outcome = await send(broker, message(0, { key: "k" })).then(() => "confirmed", String);
     return REFUSED.test(outcome);
   }, { what: "the topic to be refused", everyMs: 100 });
   return outcome;

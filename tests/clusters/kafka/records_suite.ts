@@ -9,6 +9,7 @@ import { runKafkaTool } from "../../support/kafka_programs.ts";
 import { HANG_LIMIT_MS, waitFor } from "../../support/wait_for.ts";
 import type { KafkaClient, Place } from "./clients.ts";
 import type { Kraft } from "./kraft.ts";
+import { untilRefused } from "./lossy_topics_suite.ts";
 import { expectReceived, placeWithTopic, publishNumbers, range, untilCommitted } from "./workload.ts";
 
 /** Text that does not compress well. */
@@ -56,9 +57,18 @@ export function recordsSuite(client: KafkaClient, cluster: () => Promise<Kraft>)
       });
     }
 
+    // Confluent's client reads no settings.
+    if (client.id !== "confluent") {
+      it("is not sent to a compacted topic, even on a single node", async () => {
+        await using place = await placeWithTopic(client, await cluster(), { config: { "cleanup.policy": "compact" } });
+        assert.match(await untilRefused(place), /with cleanup\.policy=compact, .*; set cleanup\.policy=delete/);
+      });
+    }
+
     it("is dead if it has no key for a compacted topic, and the others are stored", async () => {
       const kafka = await cluster();
-      await using place = await placeWithTopic(client, kafka, { config: { "cleanup.policy": "compact" } });
+      const config = { "cleanup.policy": "compact" };
+      await using place = await placeWithTopic(client, kafka, { config }, { acceptLoss: true });
       const error = await sendAmidOthers(kafka, place, message("keyless"));
       assert.match(String(error), /^PermanentFailure: .*set a key if it is compacted/);
     });

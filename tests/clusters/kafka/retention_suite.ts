@@ -129,7 +129,7 @@ export function retentionSuite(client: KafkaClient, cluster: () => Promise<Kraft
     it("is not logged for the gaps of compaction", async () => {
       const [kafka, logs] = [await cluster(), await recordLogs()];
       const config = { "cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0 };
-      await using place = await placeWithTopic(client, kafka, { ...ONE_PARTITION, config });
+      await using place = await placeWithTopic(client, kafka, { ...ONE_PARTITION, config }, { acceptLoss: true });
       const publish = (n: number) => untilSent(place.broker, message(n, { key: "same" }));
       await publish(0);
       await consume(kafka, place, [0]);

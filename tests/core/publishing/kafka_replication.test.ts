@@ -9,11 +9,13 @@ import { followSource, moveClock } from "../../support/monotonic_clock.ts";
 
 const [MISSING, OFFLINE, FORBIDDEN, EXISTS, TOO_FEW_NODES] = [3, 5, 29, 36, 38];
 const errorOf = (code: number) => Object.assign(new Error(`error ${code}`), { code });
+const SAFE_SETTINGS = { "cleanup.policy": "delete", "unclean.leader.election.enable": "false" };
 
 interface Topic {
   replicas: number;
   inSync?: number;
-  minInSync?: number | "forbidden" | "hidden by an offline partition";
+  minInSync?: number | "forbidden" | "hidden by an offline partition" | "not implemented";
+  settings?: Record<string, string>;
 }
 
 /** A cluster with one topic, as a producer and an admin of `kafkajs` see it. */
@@ -47,11 +49,13 @@ class Cluster {
       }),
     describeConfigs: () =>
       this.#answer("settings", () => {
-        const { minInSync } = this.topic!;
+        const { minInSync, settings } = this.topic!;
+        if (minInSync === "not implemented") throw new Error("the server does not support the request");
         if (minInSync === "forbidden") throw errorOf(FORBIDDEN);
         if (typeof minInSync === "string") throw errorOf(OFFLINE);
-        const entry = { configName: "min.insync.replicas", configValue: `${minInSync}` };
-        return { resources: [{ configEntries: minInSync === undefined ? [] : [entry] }] };
+        const all = { ...minInSync && { ...SAFE_SETTINGS, "min.insync.replicas": `${minInSync}` }, ...settings };
+        const configEntries = Object.entries(all).map(([configName, configValue]) => ({ configName, configValue }));
+        return { resources: [{ configEntries }] };
       }),
     createTopics: ({ topics }: { topics: [{ replicationFactor: number; configEntries: [{ value: string }] }] }) =>
       this.#answer("create", () => {
@@ -83,6 +87,30 @@ describe("a Kafka topic", () => {
       cluster.requests.length = 0;
       await cluster.publisher({ admin: cluster.admin, acceptLoss: true })();
       assert.deepEqual([cluster.stored, cluster.requests], [1, []]);
+    }
+  });
+
+  it("is refused with unclean leader election, which a single node never holds", async () => {
+    const settings = { "unclean.leader.election.enable": "true" };
+    const cluster = new Cluster({ replicas: 3, minInSync: 2, settings });
+    await assert.rejects(cluster.publisher()(), /^TopicUnavailable: .*set unclean\.leader\.election\.enable=false/);
+    await Object.assign(new Cluster({ replicas: 1, minInSync: 1, settings }), { nodes: 1 }).publisher()();
+  });
+
+  it("is refused if it is compacted, also on a single node or a service that reports nothing else", async () => {
+    const settings = { "cleanup.policy": "compact" };
+    for (const topic of [{ replicas: 3, minInSync: 2 }, { replicas: 3 }, { replicas: 1, minInSync: 1 }]) {
+      const cluster = Object.assign(new Cluster({ ...topic, settings }), { nodes: topic.replicas });
+      await assert.rejects(cluster.publisher()(), /^TopicUnavailable: .*set cleanup\.policy=delete/);
+      assert.equal(cluster.stored, 0);
+    }
+  });
+
+  it("is used on a single node that cannot report its settings, which a warning says", async () => {
+    for (const minInSync of ["forbidden", "not implemented"] as const) {
+      const logs = await recordLogs();
+      await Object.assign(new Cluster({ replicas: 1, minInSync }), { nodes: 1 }).publisher()();
+      assert.match(logs.lines("warning").join("\n"), /cannot check that topics have cleanup\.policy=delete on kafka/);
     }
   });
 

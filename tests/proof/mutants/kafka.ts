@@ -12,7 +12,10 @@ const SINGLE_NODE = "tests/clusters/kafka/single_node_platformatic.slow.test.ts"
 export const kafkaMutants: readonly Mutant[] = [
   ...mutantsOf("src/brokers/kafka/replication_guard.ts", REPLICATION, [
     ["a Kafka topic needs two replicas", "replicas.length < SAFE_COPIES", "false", "can have a message alone"],
-    ["a Kafka write needs two replicas", "minInSync >= SAFE_COPIES", "true", "can have a message alone"],
+    ["a Kafka write needs two replicas", "Number(value) < SAFE_COPIES", "false", "can have a message alone"],
+    ["a Kafka leader must be in sync", 'value === "true"', "false", "unclean leader election"],
+    ["a compacted Kafka topic is refused", 'value.includes("compact")', "false", "if it is compacted"],
+    ["a single Kafka node need not report settings", "if (!this.#isCluster) {", "if (false) {", "cannot report"],
     ["a Kafka topic's settings are read again", "< settingsLastMs", "< Infinity", "looked up again"],
     ["Kafka's replicas are checked after a send", 'basis === "replicasInSync"', "false", "its replicas in sync"],
     ["a new Kafka topic gets three replicas", "SAFE_COPIES + 1, ", "", "up to three replicas"],

@@ -6,14 +6,7 @@
 import { promisify } from "node:util";
 import { checkMembers } from "../../../util/lost_guards.ts";
 import { hasCode, rejectionOf } from "../errors.ts";
-import {
-  MIN_IN_SYNC,
-  minInSyncIn,
-  type NewTopic,
-  type PartitionNodes,
-  TOPIC_RESOURCE,
-  type TopicAdmin,
-} from "../topic_admin.ts";
+import { type NewTopic, type PartitionNodes, type Setting, TOPIC_RESOURCE, type TopicAdmin } from "../topic_admin.ts";
 import { rootError } from "./errors.ts";
 
 export const OPTIONS = "plt.kafka.base.options";
@@ -31,7 +24,7 @@ interface Client {
 }
 
 interface Settings {
-  readonly results: readonly { readonly configs: readonly { name: string; value: string | null }[] }[];
+  readonly results: readonly { readonly configs: readonly Setting[] }[];
 }
 
 /** Runs a request with the current producer, and rejects with the error that explains its failure. */
@@ -51,7 +44,7 @@ export class PlatformaticAdmin implements TopicAdmin {
   private constructor(producer: object, withProducer: WithProducer) {
     const members = [GET_API, GET_CONNECTION].map((name) => [`Symbol(${name})`, !!memberOf(producer, name)] as const);
     if ("initIdempotentProducer" in producer) {
-      checkMembers("@platformatic/kafka", `a topic with ${MIN_IN_SYNC}=1 is not refused`, Object.fromEntries(members));
+      checkMembers("@platformatic/kafka", "a topic with unsafe settings is not refused", Object.fromEntries(members));
     }
     this.#withProducer = withProducer;
     this.#sendsRequests = members.every(([, isPresent]) => isPresent);
@@ -68,15 +61,15 @@ export class PlatformaticAdmin implements TopicAdmin {
     return (await this.#metadata([])).brokers.size;
   }
 
-  async minInSyncOf(topic: string): Promise<number | undefined> {
-    if (!this.#sendsRequests) return undefined;
-    const resource = { resourceType: TOPIC_RESOURCE, resourceName: topic, configurationKeys: [MIN_IN_SYNC] };
+  async settingsOf(topic: string, names: readonly string[]): Promise<readonly Setting[]> {
+    if (!this.#sendsRequests) return [];
+    const resource = { resourceType: TOPIC_RESOURCE, resourceName: topic, configurationKeys: names };
     try {
       const [includeSynonyms, includeDocumentation] = [false, false];
       const reply = await this.#request("DescribeConfigs", [resource], includeSynonyms, includeDocumentation);
-      return minInSyncIn((reply as Settings).results[0]!.configs);
+      return (reply as Settings).results[0]!.configs;
     } catch (error) {
-      if (hasCode(error, "PLT_KFK_UNSUPPORTED_API")) return undefined;
+      if (hasCode(error, "PLT_KFK_UNSUPPORTED_API")) return [];
       throw error;
     }
   }
