@@ -21,6 +21,6 @@ console.log(await table()); // [ [ 1, "pro", 500 ], [ 2, "free", 0 ] ]
 
 await query("update balances set cents = -1"); // the damage of a bug
 await outbox.transaction((tx) => fireAll(tx, [Credited({ id: 1, cents: 20 }), Closed({ id: 2 })], { serialize: true }));
-await rebuild(outbox, "balances", () => query("delete from balances"));
+await rebuild(outbox, "balances", () => query("delete from balances"), { "account.opened": 2 });
 await deliverPending(outbox);
 console.log(await table()); // [ [ 1, "pro", 520 ] ]

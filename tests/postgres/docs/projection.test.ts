@@ -8,7 +8,9 @@ import {
   deliverPending,
   event,
   fire,
+  listPauses,
   pause,
+  pruneEvents,
   receiver,
   requeueDead,
   withTransactionType,
@@ -55,8 +57,9 @@ it("the guide's rebuild applies each event once and in order, despite live traff
   try {
     await died.promise;
     isFixed = true;
-    await assert.rejects(rebuild(app, "project", () => Promise.reject(new Error("crashed"))), /crashed/);
-    await rebuild(app, "project", () => sql`delete from ${sql(table)}`);
+    const expected = () => ({ [Stepped.name]: steps.length * ids.length });
+    await assert.rejects(rebuild(app, "project", () => Promise.reject(new Error("crashed")), expected()), /crashed/);
+    await rebuild(app, "project", () => sql`delete from ${sql(table)}`, expected());
     await requeueDead(app, { receivers: ["project"] });
   } finally {
     isFiring = false;
@@ -93,7 +96,31 @@ it("the guide's rebuild keeps the order of a delivery that a crashed relay held"
   await pause(outbox, { receiver: "project" });
   await using _relay = await startRelay(outbox);
 
-  await rebuild(outbox, "project", () => Promise.resolve(steps.length = 0));
+  await rebuild(outbox, "project", () => Promise.resolve(steps.length = 0), { [Stepped.name]: 2 });
   await waitFor(() => steps.length === 2, { what: "the relay to catch up" });
   assert.deepEqual(steps, [1, 2]);
 });
+
+for (const isPruned of [true, false]) {
+  it(`the guide's rebuild changes nothing ${isPruned ? "after a prune" : "with keepSettled: false"}`, async () => {
+    await using database = await freshSchema(postgresUrls().at(-1)!.url);
+    const Opened = event<number>("account.opened", { key: String });
+    await using outbox = createOutbox({
+      storage: postgresStorage(database.url, { schema: database.schema }),
+      receivers: [receiver(Opened, "project", () => {}, { ordered: true })],
+      settings: { keepSettled: isPruned },
+    });
+    await outbox.storage.migrate();
+    for (const id of [1, 2]) await outbox.transaction((tx) => fire(tx, Opened(id)));
+    await deliverPending(outbox);
+    if (isPruned) await pruneEvents(outbox, { now: new Date(Date.now() + 100 * 86_400_000), limit: 1 });
+
+    const emptyTable = () => assert.fail("the table was emptied");
+    await assert.rejects(
+      rebuild(outbox, "project", emptyTable, { [Opened.name]: 2 }),
+      isPruned ? /only 1 of 2 account.opened events are stored/ : /2 of its events have no delivery to repeat/,
+    );
+    await assert.rejects(rebuild(outbox, "project", emptyTable, {}), /pass the number of events/);
+    assert.deepEqual([await listPauses(outbox), await deliverPending(outbox)], [[], {}]);
+  });
+}
