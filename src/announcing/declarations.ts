@@ -71,6 +71,8 @@ export const DELETES_SUCCESSES = "deletes successes";
  * rewritten even if unchanged, because the search for missed events compares its exact time with a listing's.
  */
 export const ROUTE = "route";
+/** The kind of the row by which a consumer outside a test keeps `resetOutbox` from emptying its tables. */
+export const CONSUMES = "consumes";
 /** Begins the name of a test's profile. */
 export const TEST_PREFIX = "(test)";
 /** The kind of an ordered receiver's row. It outlives the receiver, as its dead deliveries do. */

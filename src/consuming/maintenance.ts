@@ -4,11 +4,12 @@ import { logEndedSessions } from "../maintenance/stalled_sessions.ts";
 import { sweepRemovedEvents } from "../maintenance/sweep.ts";
 import { Upkeep, type UpkeepTask } from "../maintenance/upkeep.ts";
 import { advanceStalledKeys } from "../operations/messages/advance_key.ts";
-import { privateDeclarationOf } from "../announcing/declarations.ts";
+import { CONSUMES, DECLARE_EVERY_MS, privateDeclarationOf } from "../announcing/declarations.ts";
 import { rejectionScope } from "../storage/connection/errors.ts";
 import { errorType, logger } from "../util/log.ts";
 import { forgetWarning, warnOnce } from "../util/once.ts";
 import { stateOf } from "../util/resettable_state.ts";
+import { storesTestData } from "../util/test_mode.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { serverLimitMs } from "./execute.ts";
 import { logStorageFailure } from "./storage_failure.ts";
@@ -66,6 +67,16 @@ async function declarePrivateFields({ name, core, storage, handlers, clock }: Bo
   );
 }
 
+/** Records that the tables are used outside a test, at once and then regularly. Never rejects. */
+export async function declareUseIfDue(consumer: BoundConsumer): Promise<void> {
+  if (!isDue(consumer, "declare", DECLARE_EVERY_MS) || storesTestData()) return;
+  const { core, storage, clock } = consumer;
+  const rows = [{ kind: CONSUMES, name: "", definition: "{}" }];
+  await storage.queries(applicationQueries).declare(core?.identity.app ?? DEFAULT_APP, rows, clock.now()).catch(
+    (error) => log.debug("could not record the declarations ({error})", { error: errorType(error) }),
+  );
+}
+
 /** Whether another release of the consumer handles this topic, and has run lately. */
 export function isAnnounced({ name, storage, settings, clock }: BoundConsumer, topic: string): Promise<boolean> {
   return storage.inbox.hasAnnounced(name, topic, Math.max(settings.orphanAfterMs, 2 * ANNOUNCE_EVERY_MS), clock.now());
@@ -86,6 +97,7 @@ export function inboxUpkeepOf(consumer: BoundConsumer, signal: AbortSignal, hasA
   ];
   const tasks: UpkeepTask[] = [
     { name: "announce its topics", everyMs: ANNOUNCE_EVERY_MS, isDelayed: hasAnnounced, run: () => announce(consumer) },
+    { name: "record its use", everyMs: ANNOUNCE_EVERY_MS, run: () => declareUseIfDue(consumer) },
     { name: "advance its keys", everyMs: ADVANCE_EVERY_MS, run: () => advanceStalledKeys(consumer, name) },
     ...cleanUps.map((task) => ({ ...task, isDelayed: true })),
   ];
@@ -151,7 +163,7 @@ export function makeDue(consumer: BoundConsumer, task: SingleCallTask): void {
   stateOf(consumer, createSchedule).delete(task);
 }
 
-type SingleCallTask = "announce" | "advance" | "prune" | "retry";
+type SingleCallTask = "announce" | "declare" | "advance" | "prune" | "retry";
 
 /** The monotonic time from which each task is due. */
 function createSchedule(): Map<SingleCallTask, number> {

@@ -10,6 +10,7 @@ import {
   advanceKeysIfDue,
   announceIfDue,
   declarePrivateFieldsOnce,
+  declareUseIfDue,
   isDue,
   makeDue,
   pruneInboxIfDue,
@@ -115,6 +116,7 @@ async function receiveAndCatchUp(
     await retryOverdue(consumer, worker, startedAt).catch((error) => logRetryFailure(consumer, error));
   }
   await announceIfDue(consumer);
+  await declareUseIfDue(consumer);
   await pruneInboxIfDue(consumer, 1, worker.stop);
   return outcome;
 }

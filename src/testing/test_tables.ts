@@ -1,7 +1,7 @@
 /** Tells the tables of tests from those that an application uses, which `resetOutbox` must not empty. */
 import type { OutboxSetup } from "../core.ts";
 import { liveWorkers } from "../operations/monitor/workers.ts";
-import { isOfTest, TEST_PREFIX } from "../announcing/declarations.ts";
+import { CONSUMES, isOfTest, TEST_PREFIX } from "../announcing/declarations.ts";
 import { isProfile, type Profile } from "../storage/contract/applications.ts";
 import { INTAKE_KEY } from "../storage/contract/intake.ts";
 import { applicationQueries } from "../storage/sql/queries/applications.ts";
@@ -16,8 +16,8 @@ const IN_MEMORY_ADDRESS = /:memory\b/;
 /**
  * Returns the evidence that something other than a test uses the tables, or undefined if there is none.
  *
- * Release 0.9.0, SQL and consumers do not record whether they run in a test. The address decides about their rows, but
- * never outweighs a process that is known to be no test.
+ * Release 0.9.0 and SQL do not record whether they run in a test. The address decides about their rows, but never
+ * outweighs a process that is known to be no test.
  */
 export async function findOtherUse(storage: Backend): Promise<string | undefined> {
   const { address } = storage;
@@ -35,7 +35,12 @@ export async function findOtherUse(storage: Backend): Promise<string | undefined
     const action = profile.kind === "fires" ? "fired" : "delivered";
     return `app "${profile.app}" has ${action} events there outside a test`;
   }
-  if (isForTests || wasReset) return undefined;
+  if (declarations.some(({ kind }) => kind === CONSUMES)) return "a consumer has run there outside a test";
+  if (isForTests) return undefined;
+
+  const announcements = await storage.queries(applicationQueries).lastAnnouncements("background");
+  if (announcements.some(({ app }) => app === INTAKE_KEY)) return "events were fired there from SQL";
+  if (wasReset) return undefined;
 
   // A test's profile explains stored events, but not these. The test may have gone on after a refusal.
   if (
@@ -44,13 +49,11 @@ export async function findOtherUse(storage: Backend): Promise<string | undefined
   ) {
     return "they hold a consumer's messages";
   }
-  const announcements = await storage.queries(applicationQueries).lastAnnouncements("background");
-  if (announcements.some(({ app }) => app === INTAKE_KEY)) return "events were fired there from SQL";
   const isUnexplained = !declarations.some(isOfTest) && await storage.queries(testQueries).hasRows("events");
   return isUnexplained ? "they hold events that no test has fired" : undefined;
 }
 
-/** Records that tests have emptied the tables, so that what they store from SQL or consume counts as theirs. */
+/** Records that tests have emptied the tables, so that the messages that they consume count as theirs. */
 export async function recordTestUse({ storage, identity, clock }: OutboxSetup): Promise<void> {
   await storage.queries(applicationQueries).declare(identity.app, [{
     kind: RESET,

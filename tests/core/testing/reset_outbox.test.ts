@@ -7,6 +7,7 @@ import { libsqlStorage, queuedClient } from "../../../src/storage/sqlite/mod.ts"
 import { assertFired, resetOutbox } from "../../../src/testing/mod.ts";
 import { onOrder, order, OrderPlaced } from "../../suite/outbox/samples.ts";
 import { temporaryFile } from "../../support/databases.ts";
+import { startProcess } from "../../support/processes.ts";
 
 it("resetOutbox asks for migrations, and then empties only the tables of its prefix", async () => {
   await using stack = new AsyncDisposableStack();
@@ -26,3 +27,19 @@ it("resetOutbox asks for migrations, and then empties only the tables of its pre
   await assertFired(shop, OrderPlaced, { times: 0 });
   await assertFired(neighbour, OrderPlaced, { times: 1 });
 });
+
+for (const how of ["receiveMessage", "runConsumer"]) {
+  it(`resetOutbox refuses the tables of an application that has only called ${how}, whatever their name`, async () => {
+    await using file = temporaryFile();
+    const storage = libsqlStorage(() => createClient({ url: file.url, timeout: 5000 }), { address: "shop_test" });
+    await using outbox = createOutbox({ storage, receivers: [onOrder("stock")] });
+    await storage.migrate();
+    await resetOutbox(outbox);
+    await using live = startProcess(new URL("./live_consumer.ts", import.meta.url), {
+      args: [file.url, how],
+      env: { NODE_ENV: "production" },
+    });
+    assert.equal((await live.exited).code, 0, live.stderr.join("\n"));
+    await assert.rejects(resetOutbox(outbox), /may be live, because a consumer has run there outside a test/);
+  });
+}
