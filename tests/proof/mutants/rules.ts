@@ -201,7 +201,26 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/storage/postgres/connection/transaction_watch.ts", "tests/postgres/firing/early_end.test.ts", [
     ["pg: the COMMIT of an aborted transaction rejects", 'commands[0] === "ROLLBACK"', "false", "stored whole"],
     ["pg: a COMMIT after an early end rejects", "watch?.takeEarlyEnd()", "false", "stored whole"],
+    ["pg: a hidden client is found by its mark", "setsMark(text) &&", "false &&", "hides its client"],
+    ["pg: only the marked client is watched", "setsMark(text) &&", "", "hides its client"],
     ["pg: a nested BEGIN rejects", "!watch?.forgetNestedBegin()", "true", "stored whole"],
+  ]),
+  ...mutantsOf("src/testing/test_tables.ts", "tests/core/testing/reset_outbox.test.ts", [
+    ["a live consumer's tables are not reset", "kind === CONSUMES", "false", "has only called"],
+    [
+      "an earlier reset does not vouch for events from SQL",
+      "if (isForTests) return",
+      "if (isForTests || wasReset) return",
+      "refuses events from SQL",
+      "tests/core/outbox/virtual_time.test.ts",
+    ],
+  ]),
+  ...mutantsOf("src/operations/missed/report.ts", "tests/core/outbox/virtual_time.test.ts", [
+    ["a recent gap fails the check", "isRecent && !gap.listing.doubt", "false", "a gap fails the check"],
+  ]),
+  ...mutantsOf("examples/projection/rebuild.ts", "tests/postgres/docs/projection.test.ts", [
+    ["a rebuild needs every event", "events >= fired", "true", "after a prune"],
+    ["a rebuild needs every delivery", "added === 0", "true", "with keepSettled"],
   ]),
   ...mutantsOf("src/firing/own_database.ts", "tests/postgres/storage/own_database.test.ts", [
     ["a join on another database is refused", "ours === theirs", "true", "refuses another database"],

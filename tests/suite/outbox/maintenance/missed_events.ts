@@ -43,12 +43,25 @@ export const missedEventCases: Cases = {
     assert.equal(shop.warnings.length, 1);
     assert.match(shop.warnings[0]!, /^receiver points missed 3 "order.placed" events since 2024-01-01T00:00:03.000Z/);
     assert.deepEqual([await gaps(worker), await gaps(oldWeb)], [["points missed 4"], []]);
-    assert.equal((await findings(worker))[0]!.level, "info");
 
     assert.equal(await followWithoutDryRun(worker, shop.warnings[0]!), 4);
     const rows = await given.storage.findDeliveries({ receiverKey: "points" });
     assert.deepEqual(rows.map(({ eventId }) => eventId).sort(), expected);
     assert.deepEqual(await gaps(worker), []);
+  }),
+
+  "a gap fails the check until a day after its last event, unless it is in doubt": inShop(async (shop) => {
+    const worker = await shop.worker([mail, points]);
+    const oldWeb = shop.process([mail]);
+    const levels = async (outbox = worker) => (await findings(outbox)).map(({ level }) => level);
+    await shop.fire(oldWeb, 1);
+    await shop.pass(worker, { hours: 23 });
+    assert.deepEqual(await levels(), ["warning"]);
+    await shop.pass(worker, { hours: 2 });
+    assert.deepEqual(await levels(), ["info"]);
+    await shop.fire(oldWeb, 1);
+    assert.deepEqual(await levels(), ["warning"]);
+    assert.deepEqual(await levels(shop.process([mail, points], FORGETFUL)), ["info"]);
   }),
 
   "the metric and the dashboard show a gap until it is repaired": inShop(async (shop) => {
