@@ -40,12 +40,13 @@ const GROUP_WITHOUT_MAJORITY: Finding = {
 
 const CANCELLED_COMMITS: Finding = {
   id: "D010",
-  level: "info",
+  level: "warning",
   what: "the query_timeout of postgres.js cancels a commit that waits for the synchronous standby",
-  hint: "Use statement_timeout instead: a cancelled commit is reported as successful, although a failover can lose it",
+  hint: "Use statement_timeout instead: your own sql.begin reports such a commit as successful, although a failover " +
+    "can lose it",
 };
 
-/** Returns one error if commits wait for a synchronous standby or a group, and otherwise notes. */
+/** Returns one error if commits wait for a synchronous standby or a group, and otherwise what else applies. */
 export async function standbyFindings(storage: Backend, signal: AbortSignal | undefined): Promise<Finding[]> {
   let state = await inspect(storage);
   if (state.wait !== null) {

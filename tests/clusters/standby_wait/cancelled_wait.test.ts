@@ -1,7 +1,10 @@
 /** An operator's cancel, or a restart, makes a commit visible that the standby does not have. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createOutbox, deliverPending, fire, OutcomeUnknown, receiver } from "../../../mod.ts";
+import postgres from "postgres";
+import { createOutbox, DatabaseUnreachable, deliverPending, fire, OutcomeUnknown, receiver } from "../../../mod.ts";
+import { backendOf } from "../../../src/storage/contract/backend.ts";
+import { postgresStorage } from "../../../src/storage/postgres/mod.ts";
 import { STATEMENTS_WORTH_A_LOGIN } from "../../../src/storage/postgres/connection/relay_pools.ts";
 import { recordLogs } from "../../suite/outbox/logs.ts";
 import { runOn } from "../../support/postgres_setups.ts";
@@ -59,6 +62,34 @@ it("an event is not delivered before the standby has it, and the log says that t
   await primary.endWait();
   assert.deepEqual(await delivering, { succeeded: 1 });
 });
+
+for (const prepare of [true, false]) {
+  it(`a commit that the query_timeout of postgres.js cancels is no success, with prepare: ${prepare}`, async () => {
+    await using primary = await Primary.start();
+    const { storage: migrated, schema } = await primary.open();
+    await migrated.close();
+    const sql = postgres(primary.server.url, { onnotice: () => {} });
+    await using _sql = { [Symbol.asyncDispose]: () => sql.end({ timeout: 1 }) };
+    const open = () => postgresStorage(sql, { schema, prepare });
+    const receivers = [receiver(Placed, "mail", () => {})];
+    await using outbox = createOutbox({ storage: open(), receivers });
+    await using _wait = primary.endingWait();
+    await outbox.transaction((tx) => fire(tx, Placed({ id: 1 })));
+
+    const firing = outbox.transaction(async (tx) => {
+      await fire(tx, Placed({ id: 2 }));
+      await primary.loseStandbyIn(tx.client);
+      // Set only now, so that a slow machine cannot make an earlier statement time out.
+      Object.assign(sql.options, { query_timeout: 2 });
+    });
+    await assert.rejects(firing, OutcomeUnknown);
+
+    // A claim commits by itself. It must not hand out an event that the standby lacks.
+    await using other = createOutbox({ storage: open(), receivers });
+    const request = { worker: "w", receivers: [{ key: "mail", leaseMs: 600_000 }], limit: 2 };
+    await assert.rejects(backendOf(other.storage).claim(request), DatabaseUnreachable);
+  });
+}
 
 it("without a standby, only a long run of claims skips the flush", async () => {
   await using primary = await Primary.start();

@@ -82,7 +82,7 @@ describe("a missing standby", () => {
     await migrator.end();
   });
 
-  it("is found while it is connected and confirms nothing, and a healthy one gets only notes", async () => {
+  it("is found while it is connected and confirms nothing, and a healthy one gets no error", async () => {
     const { storage, schema } = await primary.open();
     await using outbox = createOutbox({ storage, receivers: [] });
     await using lesser = await outboxOfLesserRole(schema);
@@ -98,7 +98,7 @@ describe("a missing standby", () => {
     assert.deepEqual(await findingsOf(outbox), []);
     assert.match((await findingsOf(lesser)).join("\n"), /^info D012 .*other roles' commits.*not checked$/);
     assert.deepEqual(await checkOutbox(lesser), []);
-    assert.match((await findingsOf(cancelling)).join("\n"), /^info D010 the query_timeout [^\n]*$/);
+    assert.match((await findingsOf(cancelling)).join("\n"), /^warning D010 the query_timeout [^\n]*$/);
 
     await primary.setStandbyNames("ANY 2 (*)");
     assert.match((await findingsOf(outbox)).join("\n"), /^error D009 .* that is not connected/);

@@ -2,6 +2,7 @@
 import { type Client, type Setup, withoutSecret } from "../client.ts";
 import { checkTemplateClient } from "../private_members.ts";
 import { listen, reportReconnect } from "./listen.ts";
+import { rejectIfLate } from "./query_timeout.ts";
 import { PREPARED, run } from "./run.ts";
 import { begin } from "./transaction.ts";
 import type { ParsedOptions, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
@@ -60,7 +61,7 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
     run: (statement, parameters, prepare) =>
       prepare === false
         ? version.runUnpipelined(sql, statement, parameters)
-        : run(sql, statement, parameters, PREPARED),
+        : run(sql, statement, parameters, PREPARED).then(rejectIfLate(options)),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotification, listening, signal) => listen(sql, channel, onNotification, listening, signal),
     evict: (test) => version.evict(sql, test),

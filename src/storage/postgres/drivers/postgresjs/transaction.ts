@@ -3,9 +3,10 @@ import { NoAnswer } from "../../../connection/deadline.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../client.ts";
 import { codeOf, Uncommitted } from "../errors.ts";
 import { ConnectionState } from "./connection_state.ts";
+import { rejectIfLate } from "./query_timeout.ts";
 import { warnIfStandbysAccepted } from "./read_write_warning.ts";
 import { inheritOptions, PREPARED, run, UNPREPARED } from "./run.ts";
-import type { BeforeSend, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
+import type { BeforeSend, ParsedOptions, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
 import { versionOf } from "./versions.ts";
 
 /** Both versions call the first savepoint of a transaction `s0`. */
@@ -21,7 +22,8 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
   // rolls back, and a connection that was merely slow returns to its pool.
   const driverState = new ConnectionState();
   const workState = new ConnectionState();
-  let isCommitting = false;
+  /** Set when the work has ended, and the driver sends COMMIT. */
+  let checkCommit: (<T>(result: T) => T) | undefined;
   const runWork = async (handle: Tx): Promise<R> => {
     const version = versionOf(handle);
     version.protectTransaction(handle as PostgresJsTransaction);
@@ -31,7 +33,7 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
       workState.lost,
       work(new OpenTransaction(handle, workState, version.beforeSend)),
     ]);
-    isCommitting = true;
+    checkCommit = rejectIfLate(sql.options as ParsedOptions);
     return result;
   };
   try {
@@ -41,11 +43,12 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
       (handle) => driverState.runUnlessLost(() => versionOf(handle).runCallback(() => runWork(handle))),
     );
     done.catch((error) => driverState.end(error));
-    return (await Promise.race([done, workState.lost])).value;
+    const { value } = await Promise.race([done, workState.lost]);
+    return checkCommit!(value);
   } catch (error) {
     workState.end(error);
     // Version 4 gives this code to a COMMIT that rolled back. If the work itself threw it, it is the caller's error.
-    throw isCommitting && codeOf(error) === "TRANSACTION_ROLLED_BACK" ? new Uncommitted() : error;
+    throw checkCommit && codeOf(error) === "TRANSACTION_ROLLED_BACK" ? new Uncommitted() : error;
   }
 }
 

@@ -50,6 +50,8 @@ export interface ParsedOptions {
   fetch_types?: boolean;
   target_session_attrs?: string | undefined;
   connect_timeout?: number | undefined;
+  /** Only version 4 has it. */
+  readonly query_timeout?: number;
 }
 
 /** A client whose transaction type does not matter. */

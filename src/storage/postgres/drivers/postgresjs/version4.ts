@@ -4,6 +4,7 @@
  */
 import { evictEach, type Parameter, type Row, type Statement } from "../client.ts";
 import { codeOf } from "../errors.ts";
+import { rejectIfLate } from "./query_timeout.ts";
 import { run, UNPREPARED } from "./run.ts";
 import { inheritTypedParameters } from "./typed_parameters.ts";
 import type { AnyClient, DriverVersion, ParsedOptions, PostgresJsTransaction } from "./types.ts";
@@ -40,7 +41,7 @@ async function runUnpipelined(
   const connection = await sql.reserve();
   try {
     inheritTypedParameters(connection, sql);
-    return await run(connection, statement, parameters, UNPREPARED);
+    return await run(connection, statement, parameters, UNPREPARED).then(rejectIfLate(sql.options as ParsedOptions));
   } finally {
     connection.release();
   }
