@@ -44,6 +44,12 @@ export interface EventOptions<Output, Schema extends StandardSchema | undefined 
    * element of a list unless it gives an index; `*` matches any key and `**` any depth. Receivers still get the values.
    *
    * JSONPath and JSON Pointer forms work too. Keys are case-sensitive, and a path that matches nothing is ignored.
+   *
+   * The values are also masked in errors, keys, targets, actors and correlation ids, even if their case was changed or
+   * they were escaped or truncated. Errors that were stored before the path was declared stay as they are. A process
+   * that does not declare this event masks every value of its payload, as it does for an event that no application has
+   * recorded. A target without a delivery is hidden whole if its receiver may get such an event. If a consumer only
+   * ever runs inside your open transactions, its keys are masked only by processes that list it.
    */
   readonly private?: readonly string[];
   /**

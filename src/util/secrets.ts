@@ -98,6 +98,9 @@ const CAUSE = new RegExp(
 /**
  * Removes the credentials, query and fragment from URLs, values with a name such as `password`, and bearer tokens. A
  * URL whose credentials cannot be told from its host is reduced to its scheme. Call it before truncating.
+ *
+ * A value without quotes ends at the first space, and stays if it reads as prose, as in `invalid token: expired`. A URL
+ * that holds a space or is percent-encoded as a whole is not recognised.
  */
 export function removeSecrets(text: string): string {
   return text
