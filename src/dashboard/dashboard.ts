@@ -3,16 +3,18 @@ import { type Core, coreOf, listOutboxes, type Outbox } from "../core.ts";
 import { currentTime } from "../operations/summaries/samples.ts";
 import { disableIdleTimeout } from "../util/idle_timeout.ts";
 import { errorType, logger } from "../util/log.ts";
-import { type Action, selectionOf } from "./actions/action.ts";
+import type { Action } from "./actions/action.ts";
+import { hasSubject } from "./actions/erasure.ts";
 import { ACTIONS } from "./actions/mod.ts";
 import { perform, returnUrl } from "./actions/perform.ts";
 import { type CreateDashboardOptions, validateOptions } from "./options.ts";
 import { confirmPage } from "./pages/confirm.ts";
-import { erasedPage, erasePage } from "./pages/erase.ts";
+import { erasedPage, erasePage, previewUrl } from "./pages/erase.ts";
 import { PAGES } from "./pages/mod.ts";
-import { resolveSearch } from "./pages/search.ts";
+import { search } from "./pages/search.ts";
 import { signInPage } from "./pages/sign_in.ts";
 import { href, isBadInput, type PageContext, readFields, RequestError } from "./request.ts";
+import { Seal } from "./seal.ts";
 import { isSameOrigin, SECURITY_HEADERS, TokenSessions } from "./security.ts";
 import { ASSETS } from "./ui/assets.ts";
 import { errorPage, layout, type Page, type Viewer } from "./ui/layout.ts";
@@ -95,9 +97,11 @@ export function createDashboard(
   app.use(async (c, next) => {
     disableIdleTimeout(c.req.raw, c.env.server);
     const { chosen, viewer: { actor, readOnly } } = c.var;
-    const { outbox: _, ...fields } = await readFields(c.req.raw, { allowsPreview: !readOnly });
-    c.set("context", { ...chosen, actor, readOnly, fields, nowMs: await currentTime(chosen.core) });
+    const seal = new Seal(c.req.raw);
+    const { outbox: _, ...fields } = seal.reveal(await readFields(c.req.raw, { allowsPreview: !readOnly }));
+    c.set("context", { ...chosen, actor, readOnly, fields, seal, nowMs: await currentTime(chosen.core) });
     await next();
+    if (seal.newCookie) c.header("set-cookie", seal.newCookie, { append: true });
   });
   addPages(app);
   app.notFound((c) => c.html(layout(errorPage(404, "There is no such page."), c.var.viewer), 404));
@@ -185,27 +189,26 @@ function chooseOutbox(app: App, outboxes: readonly Choice[]): void {
 }
 
 function addPages(app: App): void {
-  for (const [name, render] of Object.entries(PAGES)) {
+  for (const [name, render] of Object.entries({ ...PAGES, erased: erasedPage })) {
     app.get(`/${name}`, async (c) => {
       const { context, viewer } = c.var;
       const page = await render(context);
       return c.html(layout(page, viewer, noticeOf(context)), page.status);
     });
   }
-  app.get("/search", async (c) => c.redirect(await resolveSearch(c.var.context)));
+  app.get("/search", async (c) => {
+    const found = await search(c.var.context);
+    return typeof found === "string" ? c.redirect(found) : c.html(layout(found, c.var.viewer));
+  });
+  app.post("/previewErasure", (c) => c.redirect(previewUrl(c.var.context), 303));
   for (const [name, action] of Object.entries(ACTIONS)) {
     app.on(["GET", "POST"], `/${name}`, async (c) => {
       const { context, viewer } = c.var;
       if (context.readOnly) throw new RequestError(403, "Your access is read-only.");
       try {
-        if (c.req.method === "POST") {
-          const { url, count, causedEventIds = [] } = await perform(name, action, context);
-          // Show the remaining caused events instead of redirecting. Their ids do not fit in a URL, and cannot be
-          // looked up again now that the key is erased.
-          if (causedEventIds.length > 0) return c.html(layout(erasedPage(count, causedEventIds, url), viewer));
-          return c.redirect(url, 303);
-        }
-        const asksWhose = name === "erase" && Object.keys(selectionOf(action, context.fields)).length === 0;
+        if (c.req.method === "POST") return c.redirect(await perform(name, action, context), 303);
+        const { fields } = context;
+        const asksWhose = name === "erase" && !hasSubject(fields) && (fields.sealed ?? fields.others) === undefined;
         return c.html(layout(asksWhose ? erasePage(context) : await confirmPage(name, action, context), viewer));
       } catch (error) {
         if (!isBadInput(error)) throw error;

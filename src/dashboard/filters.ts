@@ -1,6 +1,14 @@
 // The filter form of a list page. `readFields` has already trimmed its values.
 import { html } from "hono/html";
-import { type Fields, isBadInput, type PageContext, quoteFilter, type RequestError, withUserInput } from "./request.ts";
+import {
+  type Fields,
+  isBadInput,
+  type PageContext,
+  quoteFilter,
+  type RequestError,
+  requireIds,
+  withUserInput,
+} from "./request.ts";
 import { type Content, type Html, link, problem } from "./ui/components.ts";
 import type { Page } from "./ui/layout.ts";
 
@@ -21,6 +29,9 @@ export const PERIOD_FILTERS: readonly FilterField[] = [
   { name: "until", label: "Before (UTC)", placeholder: "2h or 2026-01-31" },
 ];
 
+/** The message for an invalid `after`. */
+export const DAMAGED_LINK = "This link to a later page is damaged. Press Filter to start from the first page.";
+
 /** Renders a filter form above its results. After bad input, the form keeps its values and explains the error. */
 export async function withFilters(
   context: PageContext,
@@ -29,6 +40,7 @@ export async function withFilters(
   results: () => Promise<Content>,
 ): Promise<Pick<Page, "body" | "status">> {
   try {
+    requireIds(context.fields);
     return { body: [filterForm(context, page, filters), await withUserInput(results)] };
   } catch (error) {
     if (!isBadInput(error)) throw error;

@@ -1,13 +1,15 @@
 import type { Core, Outbox } from "../core.ts";
 import { parsePastTime } from "../util/instant.ts";
 import { BODY_CONSUMED, readBody } from "../util/request_body.ts";
+import { ID_FIELDS } from "./ids.ts";
+import type { Seal } from "./seal.ts";
 
 const MAX_FORM_BYTES = 16_384;
 const MAX_PREVIEW_BYTES = 32 * 1024 * 1024;
 const TOO_LARGE = "The form is too large. Shorten its text.";
 
 /** Pages whose query is typed by hand, and is therefore trimmed. */
-const FILTERED_PAGES = ["events", "deliveries", "messages", "targets", "erase"];
+const FILTERED_PAGES = ["events", "deliveries", "messages", "targets", "erase", "previewErasure"];
 /** Outer whitespace, also inside quotes. */
 const PADDED = /^"*\s|\s"*$/;
 
@@ -23,6 +25,7 @@ export interface PageContext {
   readonly readOnly: boolean;
   /** The database's time, from which ages are measured. */
   readonly nowMs: number;
+  readonly seal: Seal;
 }
 
 /** An error whose message is meant for the user. */
@@ -61,7 +64,11 @@ export async function readFields(request: Request, { allowsPreview = false } = {
   if (entries.some(([, value]) => value.includes("\0"))) {
     throw new RequestError(400, "Remove the NUL character from the input.");
   }
-  return Object.fromEntries(entries);
+  const fields = Object.fromEntries(entries);
+  for (const [name, { read }] of Object.entries(ID_FIELDS)) {
+    if (fields[name]) fields[name] = read(fields[name]) ?? fields[name];
+  }
+  return fields;
 }
 
 async function readForm(request: Request, maxBytes: number): Promise<string> {
@@ -88,6 +95,14 @@ export function required(fields: Fields, name: string): string {
   const value = fields[name];
   if (value === undefined) throw new RequestError(400, `The field "${name}" is required.`, name);
   return value;
+}
+
+/** Rejects a field in which `readFields` found no id, because an operation's own error is written for developers. */
+export function requireIds(fields: Fields): void {
+  for (const [name, { read, problem }] of Object.entries(ID_FIELDS)) {
+    const text = fields[name];
+    if (text !== undefined && read(text) !== text) throw new RequestError(400, problem, name);
+  }
 }
 
 /** Reads the fields `since` and `until`, each a timestamp or an age such as `2h`. */
@@ -128,7 +143,7 @@ export async function withUserInput<T>(operation: () => T | Promise<T>): Promise
 
 /** The URL of the page being shown, without the result of the action that led to it. */
 export function currentUrl({ fields }: PageContext, changes: Fields = {}): string {
-  const noResult = { done: undefined, count: undefined, skipped: undefined, restore: undefined };
+  const noResult = { done: undefined, count: undefined, skipped: undefined, held: undefined, restore: undefined };
   return href(fields.page!, { ...fields, ...noResult, ...changes });
 }
 

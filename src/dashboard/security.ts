@@ -2,6 +2,7 @@ import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
 import { parse, serialize } from "hono/utils/cookie";
 import { hasBearerToken, isSameSecret } from "../http/token.ts";
+import { definedOptions } from "../util/defined_options.ts";
 import type { DashboardUser } from "./options.ts";
 
 const SESSION_SECONDS = 12 * 3600;
@@ -29,6 +30,12 @@ export function isSameOrigin({ headers, url }: Request, origins: readonly string
   return URL.canParse(origin) && new URL(origin).host === host;
 }
 
+/** Returns a `Set-Cookie` value. Without `maxAge`, in seconds, the cookie lasts until the browser is closed. */
+export function cookieFor({ headers, url }: Request, name: string, value: string, maxAge?: number): string {
+  const secure = (headers.get("origin") ?? url).startsWith("https:");
+  return serialize(name, value, { path: "/", ...definedOptions({ maxAge }), secure, httpOnly: true, sameSite: "Lax" });
+}
+
 /** Stateless sessions signed with the token: all replicas accept them, and changing the token ends them. */
 export class TokenSessions {
   readonly #token: string;
@@ -54,17 +61,12 @@ export class TokenSessions {
     if (!isSameSecret(token.trim(), this.#token)) return undefined;
     const actor = name.replaceAll(/\p{Cc}/gu, " ").trim().slice(0, 100) || "token";
     const session = `${Buffer.from(actor).toString("base64url")}.${Date.now() + SESSION_SECONDS * 1000}`;
-    return this.#cookie(request, `${session}.${this.#sign(session)}`, SESSION_SECONDS);
+    return cookieFor(request, this.#cookieName, `${session}.${this.#sign(session)}`, SESSION_SECONDS);
   }
 
   /** Returns the `Set-Cookie` value that removes the session. */
   signOut(request: Request): string {
-    return this.#cookie(request, "", 0);
-  }
-
-  #cookie({ headers, url }: Request, value: string, maxAge: number): string {
-    const secure = (headers.get("origin") ?? url).startsWith("https:");
-    return serialize(this.#cookieName, value, { path: "/", maxAge, secure, httpOnly: true, sameSite: "Lax" });
+    return cookieFor(request, this.#cookieName, "", 0);
   }
 
   #sign(text: string): string {

@@ -2,7 +2,17 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Hono } from "hono";
 import type { Browser, Page } from "playwright-core";
-import { deliverPending, fire, fireAll, type Outbox, PermanentFailure, receiver } from "../../mod.ts";
+import {
+  attributed,
+  causedBy,
+  deliverPending,
+  fire,
+  fireAll,
+  type Outbox,
+  pause,
+  PermanentFailure,
+  receiver,
+} from "../../mod.ts";
 import { createDashboard } from "../../src/dashboard/mod.ts";
 import { serveApp } from "../../src/http/serve.ts";
 import { startRelay } from "../support/relay.ts";
@@ -383,6 +393,119 @@ describe("the dashboard in Chromium", () => {
     }
   });
 
+  it("leads from a search to an erasure, says what remains, and erases that too", async () => {
+    await using shop = await openShop("postgres", [receiver(Placed, "hooks", () => {}, { targets: ({ id }) => [id] })]);
+    const place = (id: string) => fire(shop.outbox, Placed({ id }));
+    await place("user-42");
+    await attributed({ correlationId: "user-42" }, () => place("order-7"));
+    await pause(shop.outbox, { receiver: "hooks", target: "user-42" });
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser);
+    const { follow, press, see } = controlsOf(page);
+    await signIn(page, server.url);
+    await page.keyboard.type("/user-42\n");
+    const set = (name: string) => page.getByRole("region", { name: `Events with this ${name}` });
+    await set("key").getByText("user-42").waitFor();
+    await set("correlation id").getByText("order-7").waitFor();
+
+    await follow("Erase");
+    await see("Would still be stored");
+    await place("user-42");
+    await press("Erase 2 records");
+    await see("The erasure is incomplete");
+    const remainders = () => page.getByRole("article").locator("p").allInnerTexts();
+    assert.match(
+      String(await remainders()),
+      /^1 matching event .*,1 other event whose correlation id .*,1 paused target/,
+    );
+    for (const offer of ["Erase again", "Erase these"]) {
+      await follow(offer);
+      await press("Erase 2 records");
+      await see("The erasure is incomplete");
+    }
+    assert.match(String(await remainders()), /^1 paused target/);
+    assert.deepEqual((await backendOf(shop.outbox.storage).findEvents({})).map(({ key }) => key), [null, null, null]);
+    await follow("Resume in hooks");
+    await press("Resume 1 target");
+    await see("Resumed 1 target.");
+  });
+
+  it("reloads an erasure's result without submitting it, and keeps the key out of every URL", async () => {
+    await using shop = await openShop("libsql", [receiver(Placed, "mail", () => {})]);
+    const cause = await fire(shop.outbox, Placed({ id: "user-42" }));
+    await causedBy(cause!, () => fire(shop.outbox, Placed({ id: "order-7" })));
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser, { viewport: PHONE, javaScriptEnabled: false });
+    const { follow, press, see } = controlsOf(page);
+    await signIn(page, `${server.url}?page=events`);
+    const requests: string[] = [];
+    page.on("request", (request) => requests.push(`${request.method()} ${request.url()}`));
+    await follow("Erase personal data");
+    await page.getByLabel("Event key").fill(" user-42 ");
+    await page.keyboard.press("Enter");
+    await press("Erase 2 records");
+    await see("1 caused event not erased");
+
+    const beforeReload = requests.length;
+    await page.reload();
+    await see("Erased 2 records.");
+    assert.deepEqual(requests.slice(beforeReload).filter((request) => request.startsWith("POST")), []);
+    await follow("Erase these");
+    await press("Erase 2 records");
+    await see("found no other row");
+    assert.equal(await page.getByText("caused event").count(), 0);
+    assert.deepEqual(requests.filter((request) => request.includes("user-42")), []);
+  });
+
+  it("ignores Enter in a checkbox, and explains a blank reason and a mistyped id", async () => {
+    await using shop = await openShop("libsql", [
+      receiver(Placed, "mail", () => Promise.reject(new PermanentFailure("HTTP 410"))),
+    ]);
+    const id = await fire(shop.outbox, Placed({ id: "a" }));
+    await deliverPending(shop.outbox);
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser);
+    const { press, see } = controlsOf(page);
+    await signIn(page, `${server.url}?page=deliveries`);
+    const opened: unknown[] = [];
+    page.on("request", (request) => {
+      if (request.isNavigationRequest()) opened.push(new URL(request.url()).searchParams.get("page"));
+    });
+    await page.getByLabel("Select all shown").press("Enter");
+    for (const key of ["Enter", "Space", "Enter"]) await page.getByLabel("Select delivery 1").press(key);
+    await press("Dismiss");
+    await page.getByLabel("Reason").fill("   ");
+    assert.deepEqual(opened, ["dismiss"]);
+    await page.keyboard.press("Enter");
+    await see("Enter a reason.");
+    await page.getByLabel("Reason").fill("gone");
+    await page.keyboard.press("Enter");
+    await see("Dismissed 1 delivery.");
+
+    await page.getByLabel("Event id").fill(id!.slice(0, -1));
+    await page.keyboard.press("Enter");
+    await see("That is not an event id.");
+  });
+
+  it("shows the receivers on a phone's first screen, and counts what a resume starts", async () => {
+    await using shop = await openShop("libsql", ["mail", "crm", "index"].map((key) => receiver(Placed, key, () => {})));
+    await fire(shop.outbox, Placed({ id: "a" }));
+    await pause(shop.outbox, { lane: "default" });
+    await pause(shop.outbox, { receiver: "crm" });
+    await using server = await serveBehindProxy(shop.outbox);
+    await using page = await openPage(browser, { viewport: PHONE });
+    const { press, see } = controlsOf(page);
+    await signIn(page, server.url);
+    const bottom = await page.evaluate<number>(
+      "document.querySelector('[aria-label=Receivers]').getBoundingClientRect().bottom",
+    );
+    assert.ok(bottom < PHONE.height, `The receivers end ${bottom} pixels down`);
+    await page.locator(".banner", { hasText: "Lane default" }).getByRole("link", { name: "Resume" }).click();
+    await press("Resume 2 receivers");
+    await see("Resumed 2 receivers. Another pause still holds 1 receiver.");
+    assert.deepEqual(await deliverPending(shop.outbox), { succeeded: 2 });
+  });
+
   it("fits a phone and works without JavaScript", async () => {
     const long = "x".repeat(200);
     await using shop = await openShop("libsql", [
@@ -397,6 +520,8 @@ describe("the dashboard in Chromium", () => {
       ...["overview", "failures", "events", "deliveries", "deliveries&since=soon", "targets", "workers", "erase"],
       ...[`erase&key=${long}`, `retry&receiver=${long}`, `receiver&key=${long}`, "delivery&id=1"],
       `deliveries&key=${long}`,
+      `search&q=${long}`,
+      `erased&count=1&key=${long}`,
       ...[`flow&id=${id}`, `event&id=${id}`],
     ];
     for (const query of queries) {

@@ -12,6 +12,7 @@ import { exitCodes, UsageError } from "../exit_codes.ts";
 import { eventIdOption, eventIdsOf } from "../ids.ts";
 import { appArgument, dryRunOption, jsonOption, yesOption } from "../options.ts";
 import { pluralize, printNotice } from "../output.ts";
+import { owedCommand } from "../../util/command_line.ts";
 import { definedOptions } from "../../util/defined_options.ts";
 
 const MAX_LISTED_IDS = 20;
@@ -103,13 +104,16 @@ function summaryOf(erased: Erased, dryRun: boolean): string[] {
   ];
 }
 
-function linesOf({ description, eventIds, messageIds }: Remainder): string[] {
+function linesOf({ description, eventIds, messageIds, targets }: Remainder): string[] {
   const ids = messageIds.length > 0 ? messageIds : eventIds;
   const omitted = ids.length - MAX_LISTED_IDS;
   return [
     `  - ${description}${eventIds.length > 0 ? " --event-id ID erases one:" : ""}`,
     ...ids.slice(0, MAX_LISTED_IDS).map((id) => `      ${id}`),
     ...omitted > 0 ? [`      and ${omitted} more, which --json lists`] : [],
+    ...targets.map(({ receiver, target }) =>
+      `      ${owedCommand("resume", ["--receiver", receiver], ["--target", target])}`
+    ),
   ];
 }
 

@@ -3,23 +3,26 @@
 
 import type { PreviewOptions } from "../../operations/shared/preview.ts";
 import type { Fields, PageContext } from "../request.ts";
+import type { ErasurePreview } from "./erasure.ts";
 
 /** The fields that an operator types into a confirmation form, all unset. */
 export const INPUTS: Fields = { reason: undefined, minutes: undefined, rate: undefined };
 
 export type RunOptions = PreviewOptions & { readonly limit?: number };
 
-/** What an action changed, or would change. All but `count` and `causedEventIds` is for its preview. */
+/** What an action changed, or would change. */
 export interface ActionResult {
   readonly count: number;
-  /** Further counts by label. */
+  /** How many more a resume does not start, because another pause covers them. */
+  readonly held?: number;
+  /** The page of its result, if it has one of its own. */
+  readonly url?: string;
+  /** Further counts by label, for the preview. */
   readonly counts?: Readonly<Record<string, number>>;
   /** The first messages affected, whose payloads are shown. */
   readonly messageIds?: readonly string[];
-  /** Copies of the data that an erasure leaves. */
-  readonly unreachable?: readonly string[];
-  /** The caused events that an erasure leaves. */
-  readonly causedEventIds?: readonly string[];
+  /** What an erasure would leave. */
+  readonly erasure?: ErasurePreview;
 }
 
 /** A change that an operator previews and then confirms. */
@@ -37,6 +40,8 @@ export interface Action {
   readonly offersRestore?: boolean;
   /** The fields that select its rows. Its preview and log entry show no others. */
   readonly selectors: readonly string[];
+  /** The selectors whose values stay out of logs and URLs. */
+  readonly personalSelectors?: readonly string[];
   /** A bulk change passes `options` to its operation. */
   run(context: PageContext, options: RunOptions): Promise<ActionResult>;
 }

@@ -4,6 +4,7 @@ import { dismissDeliveries } from "../../operations/requeue/dismiss.ts";
 import { requeueDead } from "../../operations/requeue/requeue.ts";
 import { retryNow, type RetryNowOptions } from "../../operations/requeue/retry.ts";
 import { unblockKey } from "../../operations/requeue/unblock.ts";
+import { isBlank } from "../../operations/shared/filters.ts";
 import { owedCommand } from "../../util/command_line.ts";
 import { choiceOf, type Fields, type PageContext, periodOf, RequestError, required } from "../request.ts";
 import type { Action, RunOptions } from "./action.ts";
@@ -166,6 +167,6 @@ function pacedOptions(fields: Fields, options: RunOptions): RetryNowOptions {
 /** The reason to store with a cancelled delivery, including who gave it. */
 function reasonOf({ fields, actor }: PageContext, { dryRun }: RunOptions): string {
   if (dryRun) return "preview";
-  if (!fields.reason) throw new RequestError(400, "Enter a reason.", "reason");
-  return `${fields.reason} (${actor})`;
+  if (isBlank(fields.reason ?? "")) throw new RequestError(400, "Enter a reason.", "reason");
+  return `${fields.reason!.trim()} (${actor})`;
 }

@@ -1,6 +1,6 @@
-import { pause, type PauseOptions, type PauseTarget, resume } from "../../operations/pause.ts";
+import { countResumed, pause, type PauseOptions, type PauseTarget, resume } from "../../operations/pause.ts";
 import { type Fields, type PageContext, RequestError, required } from "../request.ts";
-import type { Action, RunOptions } from "./action.ts";
+import type { Action, ActionResult, RunOptions } from "./action.ts";
 
 /** The actions that pause and resume receivers, lanes and targets, by page name. */
 export const PAUSE_ACTIONS: Readonly<Record<string, Action>> = {
@@ -23,9 +23,7 @@ export const PAUSE_ACTIONS: Readonly<Record<string, Action>> = {
     noun: "receiver",
     explanation: "Relays start on the backlog, unless another pause also covers it.",
     selectors: ["receiver", "lane"],
-    async run({ outbox, fields }, { dryRun = false }) {
-      return { count: (await resume(outbox, receiverOrLane(fields), { dryRun })).resumed?.receivers.length ?? 0 };
-    },
+    run: (context, options) => endPause(context, receiverOrLane(context.fields), options),
   },
   pauseTarget: {
     verb: "Pause",
@@ -46,11 +44,18 @@ export const PAUSE_ACTIONS: Readonly<Record<string, Action>> = {
     noun: "target",
     explanation: "Relays start on the target's backlog, unless its receiver or lane is also paused.",
     selectors: ["receiver", "target"],
-    async run({ outbox, fields }, { dryRun = false }) {
-      return { count: (await resume(outbox, targetOf(fields), { dryRun })).resumed ? 1 : 0 };
-    },
+    run: (context, options) => endPause(context, targetOf(context.fields), options),
   },
 };
+
+async function endPause(
+  { outbox }: PageContext,
+  target: PauseTarget,
+  { dryRun = false }: RunOptions,
+): Promise<ActionResult> {
+  const { started, held } = countResumed(await resume(outbox, target, { dryRun }));
+  return { count: started, held };
+}
 
 function pauseOptions(
   { fields: { reason, minutes }, actor }: PageContext,

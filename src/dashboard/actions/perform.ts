@@ -1,42 +1,41 @@
 import { Preview } from "../../operations/shared/preview.ts";
 import { errorType, logger } from "../../util/log.ts";
-import { type Fields, href, type PageContext, RequestError, required, withUserInput } from "../request.ts";
-import { type Action, type ActionResult, selectionOf } from "./action.ts";
+import { type Fields, href, type PageContext, RequestError, required, requireIds, withUserInput } from "../request.ts";
+import { type Action, selectionOf } from "./action.ts";
 
 const log = logger(["dashboard"]);
 
-/** Runs and logs a confirmed action. Returns its result, and the URL of the page that it changed. */
+/** Runs and logs a confirmed action. Returns the URL of the page that shows its result. */
 export async function perform(
   name: string,
   action: Action,
   context: PageContext,
-): Promise<ActionResult & { readonly url: string }> {
+): Promise<string> {
   const { actor, fields, core } = context;
   // Row ids repeat among outboxes, so a preview from another one would select unrelated rows.
   if ((fields.previewedIn ?? core.name) !== core.name) {
     throw new RequestError(403, "This was previewed in another outbox. Preview the action again.");
   }
+  requireIds(fields);
   const limit = Number(required(fields, "count"));
   const selection = { ...selectionOf(action, fields) };
-  // The log must not keep what is being erased.
-  for (const field of name === "erase" ? ["key", "actor"] : []) if (field in selection) selection[field] = "[erased]";
+  for (const field of action.personalSelectors ?? []) if (field in selection) selection[field] = "[erased]";
   const entry = { actor, action: name, selection, reason: action.reason && fields.reason };
   try {
     // A script that posts without a preview is limited by its count alone.
     const preview = await withUserInput(() => fields.preview ? Preview.decode(fields.preview) : undefined);
-    const result = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
-    const { count } = result;
-    const skipped = name === "erase" ? 0 : Math.min(preview?.size ?? 0, limit) - count;
+    const { count, held, url } = await withUserInput(() => action.run(context, { ...preview?.options, limit }));
+    const skipped = Math.min(preview?.size ?? 0, limit) - count;
     log.info("{actor} ran {action} on {selection}: {count} affected", { ...entry, count });
-    const url = returnUrl(context, {
+    return url ?? returnUrl(context, {
       done: name,
       count: String(count),
       ...skipped > 0 && { skipped: String(skipped) },
+      ...held && { held: String(held) },
       // The time leaves out the deliveries of the same group that were cancelled earlier.
       ...action.offersRestore && count > 0 &&
         { restore: href("restore", { ...selection, since: new Date(context.nowMs).toISOString() }) },
     });
-    return { ...result, url };
   } catch (error) {
     // Earlier batches may have committed.
     log.warn("{actor} ran {action} on {selection}: failed with {error}", { ...entry, error: errorType(error) });

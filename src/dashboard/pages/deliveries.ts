@@ -13,9 +13,10 @@ import {
   type ListedStatus,
   type StatusCount,
 } from "../../operations/inspect/list_deliveries.ts";
+import { isDeliveryId } from "../../storage/contract/keys.ts";
 import { selectionOf } from "../actions/action.ts";
 import { ACTIONS } from "../actions/mod.ts";
-import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
+import { DAMAGED_LINK, type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
 import { choiceOf, currentUrl, type PageContext, periodOf, RequestError } from "../request.ts";
 import {
   actionButton,
@@ -86,14 +87,15 @@ function restoreAll(context: PageContext, filters: readonly FilterField[]): Cont
 async function results(context: PageContext): Promise<Content> {
   const { outbox, fields, readOnly } = context;
   const { receiver, target, key, event, fingerprint, error, after } = fields;
+  if (after !== undefined && !isDeliveryId(after)) throw new RequestError(400, DAMAGED_LINK);
   const status = choiceOf(fields, "status", STATUS_CHOICES);
   const webhookId = webhookIdOf(context);
   const filters = definedOptions({
     receivers: receiver === undefined ? undefined : [receiver],
     target,
     key,
-    eventId: event?.toLowerCase(),
-    fingerprint: fingerprint?.toLowerCase(),
+    eventId: event,
+    fingerprint,
     error,
     ...periodOf(context),
   });
@@ -118,7 +120,15 @@ async function results(context: PageContext): Promise<Content> {
     html`<a class="button" href="${currentUrl(context, { after: cursor })}">${label}</a>`;
   return [
     counts && statusLinks(context, counts, status),
-    html`<form aria-label="Selection"><input type="hidden" name="back" value="${currentUrl(context)}">${list}</form>`,
+    // Enter in a checkbox would press the form's first button, even a hidden one. This one does nothing, because
+    // the form is in no dialog. Chromium would skip a disabled one.
+    html`
+      <form aria-label="Selection">
+        <button formmethod="dialog" hidden></button>
+        <input type="hidden" name="back" value="${currentUrl(context)}">
+        ${list}
+      </form>
+    `,
     html`<div class="row">${after && goTo("Newest", undefined)}${next && goTo("Older deliveries", next)}</div>`,
   ];
 }

@@ -3,6 +3,7 @@ import { applicableActions } from "../../operations/inspect/applicable_actions.t
 import type { ShownDelivery } from "../../operations/inspect/show.ts";
 import { showDelivery } from "../../operations/inspect/show_delivery.ts";
 import { fingerprintOf } from "../../operations/shared/fingerprint.ts";
+import { DELIVERY_ID } from "../ids.ts";
 import { currentUrl, type Fields, type PageContext, RequestError, required } from "../request.ts";
 import { failureSteps, payloadCard, step } from "../ui/attempts.ts";
 import { keyHoldBanner } from "../ui/blocked_keys.ts";
@@ -28,7 +29,9 @@ import { requote } from "../../util/requote.ts";
 
 /** One delivery with its attempts, its redacted payload, and its effect on its ordering key. */
 export async function deliveryPage(context: PageContext): Promise<Page> {
-  const delivery = await showDelivery(context.core, required(context.fields, "id").trim().replace(/^#/, ""));
+  const askedId = DELIVERY_ID.read(required(context.fields, "id"));
+  if (askedId === undefined) throw new RequestError(404, DELIVERY_ID.problem);
+  const delivery = await showDelivery(context.core, askedId);
   if (!delivery) throw new RequestError(404, "No delivery has this id. It may have been pruned.");
   const { id, eventId, event, receiverKey: receiver, target, status, lastError, owedSince, dueAt } = delivery;
   const fingerprint = fingerprintOf(lastError);

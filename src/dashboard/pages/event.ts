@@ -1,6 +1,6 @@
 import { html } from "hono/html";
 import { type EventSummary, showEvent, type ShownEvent } from "../../operations/inspect/show.ts";
-import { isEventId } from "../../util/uuid.ts";
+import { EVENT_ID } from "../ids.ts";
 import { type PageContext, RequestError, required } from "../request.ts";
 import { payloadCard } from "../ui/attempts.ts";
 import { actionButton, button, card, code, empty, facts, type Html, link, note, time } from "../ui/components.ts";
@@ -20,8 +20,9 @@ const ERASED = html`
 
 /** An event with its redacted payload and each receiver's attempts. */
 export async function eventPage(context: PageContext): Promise<Page> {
-  const id = required(context.fields, "id").toLowerCase();
-  const event = isEventId(id) && await showEvent(context.outbox, id, { payload: true });
+  const id = EVENT_ID.read(required(context.fields, "id"));
+  if (id === undefined) throw new RequestError(404, EVENT_ID.problem);
+  const event = await showEvent(context.outbox, id, { payload: true });
   if (!event) throw new RequestError(404, "No event has this id. It may have been pruned.");
   const { deliveries, payload, isErased } = event;
   const items = deliveries.toSorted((a, b) => BY_URGENCY.indexOf(a.status) - BY_URGENCY.indexOf(b.status))

@@ -3,13 +3,13 @@ import type { Page } from "../ui/layout.ts";
 import { deliveriesPage } from "./deliveries.ts";
 import { deliveryPage } from "./delivery.ts";
 import { eventPage } from "./event.ts";
+import { eventsPage } from "./events.ts";
 import { failuresPage } from "./failures.ts";
 import { flowPage } from "./flow.ts";
 import { messagePage } from "./message.ts";
 import { messagesPage } from "./messages.ts";
 import { overviewPage } from "./overview.ts";
 import { receiverPage } from "./receiver.ts";
-import { eventsPage } from "./search.ts";
 import { targetsPage } from "./targets.ts";
 import { workersPage } from "./workers.ts";
 

@@ -53,6 +53,9 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       sparkline(activity, key),
     ];
   });
+  const receiversTable = rows.length > 0
+    ? table(COLUMNS, rows)
+    : empty("No durable receivers", "List them in createOutbox.");
   return {
     title: "Overview",
     section: "overview",
@@ -65,7 +68,7 @@ export async function overviewPage(context: PageContext): Promise<Page> {
     ],
     body: [
       lost > 0 && html`
-        <div class="banner bad">
+        <div class="banner bad leading">
           <p>${plural(lost, "worker")} ${lost === 1 ? "is" : "are"} lost.</p>
           ${link("See workers", "workers")}
         </div>
@@ -76,12 +79,9 @@ export async function overviewPage(context: PageContext): Promise<Page> {
       await blockedConsumerBanners(context, consumers),
       await obstacleBanners(context, receivers),
       gaps.map(gapBanner),
-      activityCharts(activity, "overview"),
-      card(
-        "Receivers",
-        rows.length > 0 ? table(COLUMNS, rows) : empty("No durable receivers", "List them in createOutbox."),
-      ),
+      html`<div class="${rows.length > 0 && "leading"}">${card("Receivers", receiversTable)}</div>`,
       consumersTable(consumers),
+      activityCharts(activity, "overview"),
     ],
   };
 }

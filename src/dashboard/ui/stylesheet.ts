@@ -83,6 +83,7 @@ main.dialog { max-width: 520px; margin: 5vh auto; padding-inline: 16px; }
 /* Components */
 .card { background: var(--surface); border: 1px solid var(--border); border-radius: 10px; box-shadow: 0 1px 2px #0000000a; overflow: hidden; }
 .card > header { display: flex; flex-wrap: wrap; align-items: center; justify-content: space-between; gap: 4px 12px; padding: 12px 20px; border-bottom: 1px solid var(--border); font-size: 12.5px; }
+.card > header:last-child { border-bottom: 0; }
 .card > header .button { margin-block: -7px; }
 .badge, .key { display: inline-flex; align-items: center; gap: 6px; }
 .badge::before, .key::before { content: ""; flex: none; width: 7px; height: 7px; border-radius: 50%; background: var(--fill); }
@@ -111,6 +112,8 @@ dt::first-letter { text-transform: uppercase; }
 .filters > .banner { grid-column: 1 / -1; }
 .detail { display: grid; gap: 6px; }
 .detail ul { padding-left: 18px; color: var(--muted); }
+.remainder { display: grid; gap: 6px; padding: 10px 12px; border: 1px solid var(--border); border-radius: 7px; }
+.remainder > :not(:has(*)):not(p) { display: none; }
 .detail pre { max-height: 240px; overflow-y: auto; }
 .toolbar { min-height: 34px; font-size: 14px; }
 .card > header .toolbar .button { margin-block: 0; }
@@ -187,6 +190,8 @@ td .bars { width: 160px; height: 22px; margin-left: auto; }
   nav { display: grid; grid-template-columns: repeat(3, 1fr); flex-basis: 100%; }
   .top, .session { column-gap: 8px; }
   .script .hint { display: none; }
+  /* The totals and banners can fill a phone's screen several times over. */
+  #content > header, .leading { order: -1; }
 }
 @media (max-width: 900px) {
   input, select, button, .button { height: 40px; }

@@ -84,6 +84,8 @@ export interface Erased {
     readonly eventIds: string[];
     /** The ids of the stored messages concerned. */
     readonly messageIds: string[];
+    /** The paused targets, masked. Pass each to `resume`. */
+    readonly targets: { readonly receiver: string; readonly target: string }[];
   }[];
   /** The places that were not searched and may hold copies, as phrases to show to an operator. */
   readonly unreachable: string[];
@@ -201,7 +203,14 @@ export async function findLeftovers(
     hasMessage: (_, messageId) => unfinished.has(messageId),
     hasRank: () => false,
   };
-  const { remaining, hasOtherPauses } = await findRemainders(core, subject, { covered, running: unfinished.size });
+  // Without a subject to search for, only a count shows the rows that a lock kept from being marked.
+  const queries = core.storage.queries(erasureQueries);
+  const ids = subject ? [] : [...found];
+  const skipped = ids.length === 0
+    ? 0
+    : (await queries.count(ids, core.clock.now())).remaining + (await queries.findMessages({ ids })).length;
+  const running = Math.max(unfinished.size, skipped);
+  const { remaining, hasOtherPauses } = await findRemainders(core, subject, { covered, running });
   return { remaining, causedEventIds, unreachable: unreachable(subject, causedEventIds.length, hasOtherPauses) };
 }
 

@@ -1,11 +1,13 @@
 // Finds what the tables still hold of an erased key or actor. None of it is erased unasked: an event that only
 // mentions the person may be someone else's, and ending a target's pause would start its deliveries.
 import type { Core } from "../../core.ts";
+import { REDACTED } from "../../declaration/redact.ts";
 import { isActive } from "../../delivery/pauses/periods.ts";
 import { heartbeatQueries } from "../../storage/sql/queries/heartbeats.ts";
 import { pauseQueries, type PauseSnapshot } from "../../storage/sql/queries/pauses.ts";
 import { isEventId } from "../../util/uuid.ts";
 import type { RelayReport } from "../monitor/workers.ts";
+import { pausedTargets, withReference } from "../shared/references.ts";
 import type { Erased } from "./erase.ts";
 import { searchQueries } from "./search_queries.ts";
 import type { SearchTerm } from "./search_term.ts";
@@ -76,7 +78,7 @@ export function remainderOf(
 ): Remainder {
   const [noun, rest] = KINDS[kind];
   const description = `${count} ${noun}${count === 1 ? "" : "s"} ${rest}`;
-  return { kind, count, description, eventIds: sortedSet(eventIds), messageIds: sortedSet(messageIds) };
+  return { kind, count, description, eventIds: sortedSet(eventIds), messageIds: sortedSet(messageIds), targets: [] };
 }
 
 /**
@@ -95,7 +97,7 @@ export async function findRemainders(
     const events = await inEvents(core, subject, covered, signal);
     const listedIds = new Set(events.flatMap(({ kind, eventIds }) => kind === "newEvents" ? [] : eventIds));
     found.push(...events, ...await inMessages(core, subject, covered, listedIds, signal));
-    found.push(...inPauses(pauses, subject.term), await inHeartbeats(core, subject.term));
+    found.push(...await inPauses(core, pauses, subject.term), await inHeartbeats(core, subject.term));
   }
   return {
     remaining: Object.keys(KINDS).flatMap((kind) => found.filter((one) => one.kind === kind && one.count > 0)),
@@ -157,12 +159,24 @@ async function inMessages(
   ];
 }
 
-function inPauses({ records, nowMs }: PauseSnapshot, term: SearchTerm): Remainder[] {
+async function inPauses(
+  core: Pick<Core, "storage" | "clock">,
+  { records, nowMs }: PauseSnapshot,
+  term: SearchTerm,
+): Promise<Remainder[]> {
   const holding = records.filter(({ target, reason, actor }) =>
     [target?.name, reason, actor].some((text) => term.isIn(text))
   );
-  const ofTargets = holding.filter((record) => isActive(record, nowMs) && term.isIn(record.target?.name));
-  return [remainderOf("pausedTargets", ofTargets.length), remainderOf("pauses", holding.length - ofTargets.length)];
+  const active = holding.filter((record) => isActive(record, nowMs) && term.isIn(record.target?.name));
+  const targets = (active.length === 0 ? [] : await pausedTargets(core))
+    .filter(({ receiverKey, name }) =>
+      active.some(({ target }) => target!.receiverKey === receiverKey && target!.name === name)
+    )
+    .map(({ receiverKey, rowId }) => ({ receiver: receiverKey, target: withReference(REDACTED, "target", rowId) }));
+  return [
+    { ...remainderOf("pausedTargets", active.length), targets },
+    remainderOf("pauses", holding.length - active.length),
+  ];
 }
 
 async function inHeartbeats({ storage, clock }: Pick<Core, "storage" | "clock">, term: SearchTerm): Promise<Remainder> {

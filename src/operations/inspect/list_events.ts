@@ -1,8 +1,8 @@
-import { coreOf, type Outbox } from "../../core.ts";
+import { coreOf, type Outbox, type OutboxSetup } from "../../core.ts";
 import { dateOf } from "../../util/instant.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { requireInteger } from "../../util/validation.ts";
-import { type EventPeriod, PERIOD_OPTIONS, resolvePeriod, scanEvents } from "../shared/event_scan.ts";
+import { type EventPeriod, type HeaderPage, PERIOD_OPTIONS, resolvePeriod, scanEvents } from "../shared/event_scan.ts";
 import { requireText, requireValidOptions } from "../shared/filters.ts";
 import { unmask } from "../shared/references.ts";
 import { maskEvents } from "./masks.ts";
@@ -91,7 +91,19 @@ export async function listEvents(outbox: Outbox, options: ListEventsOptions = {}
     ? undefined
     : await chainIds(core.storage, correlationId, window ?? MAX_CHAIN_IDS);
   const filters = { ...match, ids, names: name === undefined ? undefined : [name], key, correlationId };
-  const { events, next } = await scanEvents(eventLog, range, filters, { limit, window });
+  return await pageOf(core, await scanEvents(eventLog, range, filters, { limit, window }));
+}
+
+/** Lists an actor's newest events. Actors are not indexed, so this may read all events. */
+export async function listEventsOfActor(core: OutboxSetup, actor: string, limit: number): Promise<EventPage> {
+  const ids = await core.storage.queries(lookupQueries).idsOfActor(actor, limit + 1);
+  if (ids.length === 0) return { events: [], next: null };
+  const { range } = resolvePeriod({}, "desc", OPERATION);
+  const eventLog = core.storage.queries(eventLogQueries);
+  return await pageOf(core, await scanEvents(eventLog, range, { ids }, { limit, window: undefined }));
+}
+
+async function pageOf(core: OutboxSetup, { events, next }: HeaderPage): Promise<EventPage> {
   return {
     events: (await maskEvents(core, events)).map(({ id, name, version, key, occurredAt }) => (
       { id, name, version, key, occurredAt: dateOf(occurredAt) }

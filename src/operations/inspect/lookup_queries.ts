@@ -26,6 +26,20 @@ export function lookupQueries(runner: Runner) {
       return events.map(({ id }) => id);
     },
 
+    /** Returns the ids of this actor's newest `limit` events. */
+    async idsOfActor(actor: string, limit: number): Promise<string[]> {
+      const events = await eventReader.rows({
+        sql: (columns) =>
+          sql`
+            select ${columns}
+            from ${db.inKeyOrder("events", "event")} and event.actor = ${actor}
+            order by event.id desc
+            limit ${limit}`,
+        columns: { id: text("event.id") },
+      });
+      return events.map(({ id }) => id);
+    },
+
     /** Returns up to `limit` events caused by this one, in firing order. */
     async causedBy(eventId: string, limit: number): Promise<EventRecord[]> {
       // Only the ids are sorted, because a sort would copy the payloads.

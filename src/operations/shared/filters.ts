@@ -157,12 +157,16 @@ export function requireStatus(status: unknown, choices: readonly string[], opera
   );
 }
 
+/** Whether a text shows nothing: it has only whitespace and invisible characters. */
+export function isBlank(text: string): boolean {
+  return /^[\s\p{Default_Ignorable_Code_Point}]*$/u.test(text);
+}
+
 /** Validates the reason that is stored with a cancelled delivery. */
 export function requireReason(reason: unknown, operation: string): void {
-  if (typeof reason !== "string" || reason.trim() === "") {
-    throw new TypeError(
-      `Cannot ${operation}: reason must be a non-empty string, got ${reason === "" ? "an empty text" : show(reason)}`,
-    );
+  if (typeof reason !== "string" || isBlank(reason)) {
+    const given = typeof reason !== "string" ? show(reason) : reason === "" ? "an empty text" : "a blank text";
+    throw new TypeError(`Cannot ${operation}: reason must be a non-empty string, got ${given}`);
   }
   if (reason.length > 1000 || reason.includes("\0") || !reason.isWellFormed()) {
     throw new TypeError(`Cannot ${operation}: reason must have at most 1000 characters, no NUL and no lone surrogate`);

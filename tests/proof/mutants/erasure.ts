@@ -76,6 +76,20 @@ export const erasureMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/erase/erasure_run.ts", SQLITE, [
     ["maintenance records that effects are unreported", "hasEffects ? digests : undefined", "undefined", UNLISTED],
   ]),
+  ...mutantsOf("src/operations/erase/erasure_run.ts", SQLITE, [
+    ["a receipt replaces the key of a cause", "receipt !== undefined &&", "false &&", "a receipt finds the caused"],
+  ]),
+  ...mutantsOf("src/operations/erase/remainders.ts", SQLITE, [
+    [
+      "an erasure lists the events that it did not select",
+      "!covered.hasEvent(id)",
+      "false",
+      "arrived after the preview",
+    ],
+  ]),
+  ...mutantsOf("src/operations/erase/search_queries.ts", SQLITE, [
+    ["an erasure's search reads every page", "rows.length === PAGE_ROWS", "false", "behind pages of longer keys"],
+  ]),
   ...mutantsOf("src/operations/prune/cleanup_plan.ts", SQLITE, [
     [
       "a prune searches again after a step",

@@ -3,10 +3,8 @@ import { describe, it } from "node:test";
 import {
   attributed,
   cancelDeliveries,
-  causedBy,
   deliverPending,
   erase,
-  event,
   fire,
   fireAll,
   type Outbox,
@@ -118,7 +116,7 @@ export function deliveryPageTests(backend: Backend): void {
         `HTTP_WEBHOOK_ID=${id.replaceAll("-", "")}`,
       ];
       for (const text of pasted) assert.deepEqual(await search(text), [2], text);
-      for (const text of [`webhook-id: ${event}`, `"${event}",`]) assert.deepEqual(await search(text), [3, 2, 1], text);
+      assert.deepEqual(await search(`webhook-id: ${event}`), [3, 2, 1]);
       assert.match(await shop.read(`deliveries&webhook=${id}&target=acme`), /No deliveries found/);
       assert.match(await shop.read("deliveries&webhook=msg_1", 400), /not a webhook id/);
       assert.deepEqual(await findWebhook(shop.outbox, id, {}, 5), { deliveries: [], next: "5" });
@@ -259,21 +257,6 @@ export function deliveryPageTests(backend: Backend): void {
       }
     });
 
-    it("lists the events that an erased one caused, or erases them too", async () => {
-      await using shop = await openShop(backend, [receiver(event("unrelated"), "unrelated", () => {})]);
-      const [a, b] = await fireAll(shop.outbox, orders("a", "b"));
-      const [ofA] = await causedBy(a!, () => fireAll(shop.outbox, orders("c")));
-      const [ofB] = await causedBy(b!, () => fireAll(shop.outbox, orders("d")));
-      assert.match(await shop.read("erase&key=a"), new RegExp(`left out. Include them .*1 caused event .*${ofA}`));
-      const submit = await openForm(shop.outbox, "erase&key=a");
-      const [late] = await causedBy(a!, () => fireAll(shop.outbox, orders("e")));
-      assert.match(await submit(), new RegExp(`Erased 1 record .*2 caused events not erased .*${ofA} ${late}`));
-
-      assert.match(await shop.read("erase&key=b&caused=1"), /Events 2 .*are included.* Leave them out/);
-      assert.match(await (await openForm(shop.outbox, "erase&key=b&caused=1"))(), /Erased 2 records/);
-      assert.match(await shop.read(`event&id=${ofB}`), /This event was erased/);
-    });
-
     it("previews an erasure, and marks the erased event", async () => {
       await using shop = await openShop(backend, [hooks("up", "down")]);
       const [id, kept] = await fireAll(shop.outbox, orders("a", "b"));
@@ -281,9 +264,16 @@ export function deliveryPageTests(backend: Backend): void {
       await deliverPending(shop.outbox);
       assert.match(await shop.read("erase"), /Fill in one field/);
       assert.match(await shop.read("erase&key=a&actor=user:7", 400), /Fill in exactly one field/);
-      assert.match(await shop.read("erase&actor=+user:7"), /Events 2 .* to be cancelled 2 .* Not erased .*backups/);
+      assert.match(
+        await shop.read("erase&actor=+user:7"),
+        /Events 2 .* to be cancelled 2 .* Copies may remain .*backups/,
+      );
       assert.equal((await shop.post("erase&actor=user:7", "count=1")).status, 400);
-      const result = await (await openForm(shop.outbox, `erase&event=${id}`))();
+      assert.match(
+        await (await openForm(shop.outbox, `erase&event=${id}`))(),
+        /Erased 3 records\. Nothing of the event/,
+      );
+      const result = await shop.read(`event&id=${id}`);
       assert.match(result, /This event was erased.* Withheld/);
       assert.doesNotMatch(result, /HTTP 502|Restore|Replay/);
       assert.match(await shop.read(`event&id=${kept}`), /HTTP 502/);
@@ -303,7 +293,7 @@ export function deliveryPageTests(backend: Backend): void {
       const cases: [Response, RegExp][] = [
         [await shop.get("deliveries&key=a&since=soon"), /value="a".*value="soon"[^>]*aria-invalid.*is not a time/s],
         [await shop.get("deliveries&since=1h&until=2h"), /value="1h".*value="2h".*Swap them/s],
-        [await shop.get("deliveries&status=dead&event=x"), /"dead" selected.*value="x".*role="alert">Cannot list/s],
+        [await shop.get("deliveries&status=dead&event=x"), /"dead" selected.*value="x".*role="alert">That is not/s],
         [await shop.get("events&key=a&until=soon"), /value="a".*value="soon".*is not a time/s],
         [await shop.get("targets&target=a&condition=sad"), /value="a".*is not a condition/s],
         [await shop.post("pause&receiver=hooks", "count=1&reason=why&minutes=x"), /value="why".*role="alert">Cannot/s],

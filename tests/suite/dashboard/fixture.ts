@@ -29,8 +29,8 @@ export function clientOf(outbox: Outbox, options: CreateDashboardOptions) {
     post: (query: string, body: string, headers: HeadersInit = { origin: "http://localhost" }) =>
       dashboard(new Request(url(query), { method: "POST", body, headers })),
     /** A page's text without its tags. */
-    async read(query: string, status = 200) {
-      const response = await get(query);
+    async read(query: string, status = 200, headers: HeadersInit = {}) {
+      const response = await get(query, headers);
       const text = await textOf(response);
       assert.equal(response.status, status, `${query}: ${text}`);
       return text;
@@ -38,19 +38,22 @@ export function clientOf(outbox: Outbox, options: CreateDashboardOptions) {
   };
 }
 
-async function textOf(response: Response): Promise<string> {
+/** A response's text without its tags. */
+export async function textOf(response: Response): Promise<string> {
   return (await response.text()).replaceAll(/(<[^>]*>|\s)+/g, " ");
 }
 
 /** Opens an action's form. The returned function submits it to another dashboard, and reads the resulting page. */
 export async function openForm(outbox: Outbox, query: string): Promise<() => Promise<string>> {
   const replica = () => clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
-  const markup = (await (await replica().get(query)).text()).split("<main")[1]!;
+  const page = await replica().get(query);
+  const headers = { origin: "http://localhost", cookie: page.headers.get("set-cookie")?.split(";")[0] ?? "" };
+  const markup = (await page.text()).split("<main")[1]!;
   const form = new URLSearchParams({ reason: "a test" });
   for (const [, name, value] of markup.matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)) form.set(name!, value!);
   return async () => {
-    const response = await replica().post(query, String(form));
-    if (response.status === 200) return await textOf(response);
-    return await replica().read(response.headers.get("location")!.replace("?page=", ""));
+    const response = await replica().post(query, String(form), headers);
+    assert.equal(response.status, 303, await textOf(response));
+    return await replica().read(response.headers.get("location")!.replace("?page=", ""), 200, headers);
   };
 }

@@ -153,8 +153,8 @@ export function pageTests(backend: Backend): void {
       );
       const search = async (text: string) => (await shop.get(`search&q=${text}`)).headers.get("location")!.slice(6);
       assert.equal(await search("shop-b"), "targets&target=shop-b");
-      assert.match(await shop.read(await search("shop-a")), /Go to target shop-a .* order.placed shop-a/);
-      assert.match(await shop.read(await search("fine")), /Go to target fine/);
+      assert.match(await shop.read("search&q=shop-a"), /with this key .* order.placed shop-a .* target with this name/);
+      assert.equal(await search("fine"), "deliveries&target=fine");
     });
 
     it("count the error groups that they leave out", async () => {

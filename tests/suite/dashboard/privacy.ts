@@ -53,8 +53,10 @@ async function crawl(outbox: Outbox): Promise<Map<string, string>> {
   const { get } = clientOf(outbox, { authorize: () => ({ actor: "ops" }) });
   const pages = new Map<string, string>();
   const queries = new Map([["overview", "overview"]]);
+  let cookie = "";
   for (const query of queries.values()) {
-    const response = await get(query);
+    const response = await get(query, { cookie });
+    cookie ||= response.headers.get("set-cookie")?.split(";")[0] ?? "";
     const markup = await response.text();
     assert.equal(response.status, 200, `${query}: ${markup}`);
     pages.set(query, markup);

@@ -186,7 +186,9 @@ export const eraseRemainingCases: Cases = {
     assert.deepEqual(await left(), { pausedTargets: 1, pauses: 1, heartbeats: 1 });
 
     await heartbeats.remove("relay");
-    await resume(outbox, { receiver: "hooks", target: KEY });
+    const { targets } = (await erase(outbox, { key: KEY })).remaining[0]!;
+    assert.deepEqual(targets.map(({ target }) => target.includes(KEY)), [false]);
+    await resume(outbox, targets[0]!);
     assert.deepEqual(await left(), { pauses: 2 });
     await pause(outbox, { receiver: "hooks" }, { reason: "maintenance" });
     await pruneEvents(outbox, { now: later({ hours: 24 }) });

@@ -1,0 +1,3 @@
+import { actionsWithRelayTests } from "../suite/dashboard/with_relay.ts";
+
+actionsWithRelayTests("mysql");
