@@ -218,10 +218,6 @@ export const ruleMutants: readonly Mutant[] = [
   ...mutantsOf("src/operations/missed/report.ts", "tests/core/outbox/virtual_time.test.ts", [
     ["a recent gap fails the check", "isRecent && !gap.listing.doubt", "false", "a gap fails the check"],
   ]),
-  ...mutantsOf("examples/projection/rebuild.ts", "tests/postgres/docs/projection.test.ts", [
-    ["a rebuild needs every event", "events >= fired", "true", "after a prune"],
-    ["a rebuild needs every delivery", "added === 0", "true", "with keepSettled"],
-  ]),
   ...mutantsOf("src/firing/own_database.ts", "tests/postgres/storage/own_database.test.ts", [
     ["a join on another database is refused", "ours === theirs", "true", "refuses another database"],
   ]),

@@ -64,7 +64,7 @@ export const standbyMutants: readonly Mutant[] = [
     ["Standby: other writes are refused", `${GUARD}\n    const pool =`, "const pool =", NO_FURTHER_WRITE],
   ]),
   ...mutantsOf("src/storage/postgres/drivers/postgresjs/query_timeout.ts", CANCELLED, [
-    ["Standby: a commit that timed out is no success", "performance.now() >= lateFrom", "false", "query_timeout"],
+    ["Standby: a commit that timed out is no success", "if (!seconds)", "if (true)", "query_timeout"],
   ]),
   ...mutantsOf("src/storage/postgres/statements/fragments/session.ts", CANCELLED, [
     ["Standby: claims wait for it", " and not ${HAS_SYNCHRONOUS_STANDBY}", "", "is not delivered"],
