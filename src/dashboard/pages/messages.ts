@@ -48,7 +48,7 @@ const FILTERS: readonly FilterField[] = [
 const COLUMNS = {
   Message: "",
   Status: "",
-  Topic: "wide",
+  "Topic and key": "wide",
   Attempts: "number wide",
   When: "number wide",
   Action: "number wide",
@@ -137,11 +137,10 @@ function toolbar(
 
 function rowOf(context: PageContext, message: ListedMessage): Content[] {
   const { consumer, topic, key, state, attempts, lastError, receivedAt, nextAttemptAt, diedAt } = message;
+  const ofConsumer = context.fields.consumer === undefined &&
+    html`<a class="muted" href="${currentUrl(context, { consumer, after: undefined })}">${consumer}</a>`;
   const subject = html`
-    <div class="row">
-      ${messageLink(message)}
-      <a class="muted" href="${currentUrl(context, { consumer, after: undefined })}">${consumer}</a>
-    </div>
+    <div class="row">${messageLink(message)}${ofConsumer}</div>
     ${lastError && html`<p class="note excerpt">${lastError.split(/\r?\n/, 1)}</p>`}
   `;
   const when = [

@@ -1,6 +1,6 @@
 import { type ListedWorker, listWorkers } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
-import { badge, card, code, type Content, empty, muted, table, time } from "../ui/components.ts";
+import { badge, card, code, type Content, empty, link, muted, table, time } from "../ui/components.ts";
 import type { Page } from "../ui/layout.ts";
 
 const COLUMNS = {
@@ -41,7 +41,9 @@ function cellsOf(context: PageContext, worker: ListedWorker): Content[] {
     badge(worker.isLost ? "lost" : "running"),
     worker.host,
     [`${app} ${release} `, muted(`owed ${version}`)],
-    consumer === null ? [muted("lanes "), lanes.join(", ")] : [muted("consumer "), `${consumer}: ${topics.join(", ")}`],
+    consumer === null
+      ? [muted("lanes "), lanes.join(", ")]
+      : [muted("consumer "), link(consumer, "messages", { consumer }), `: ${topics.join(", ")}`],
     `${worker.busySlots} of ${worker.slots}`,
     worker.publishing ?? muted("–"),
     time(context, context.nowMs - worker.heartbeatAgeMs),

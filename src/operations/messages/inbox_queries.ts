@@ -188,20 +188,30 @@ export function inboxQueries(runner: Runner) {
 
 /** Whether the owed row `message` is found by a search for this state. */
 export function hasState(db: Dialect, state: OwedState, now: Instant | undefined): Sql {
-  const isExactly = (one: OwedState): Sql => sql`${stateOf(db, now)} = ${one}`;
-  // Otherwise a failing message would leave the lists and counts during each of its attempts.
-  return state === "parked"
-    ? sql`(${isExactly("parked")} or ${isExactly("claimed")} and message.last_error is not null)`
-    : isExactly(state);
+  const isIdle = hasNoLiveLease(db, "message", now);
+  switch (state) {
+    case "claimed":
+      return sql`(not ${isIdle})`;
+    case "gap":
+      return sql`(${isGap(db, "message", now)})`;
+    case "waiting":
+      return waitsForKey("message");
+    case "parked":
+      // A retry that is running counts too, or a failing message would leave the lists during each of its attempts.
+      return sql`(case
+        when ${isIdle} then message.status = 'parked' and not (${waitsForKey("message")})
+        else message.last_error is not null
+      end)`;
+  }
 }
 
 /** The `MessageState` of the inbox row `message`. */
 function stateOf(db: Dialect, now: Instant | undefined): Sql {
   return sql`(case
     when message.completed_at is not null then message.status
-    when not ${hasNoLiveLease(db, "message", now)} then 'claimed'
-    when message.status = 'claimed' then 'gap'
-    when ${waitsForKey("message")} then 'waiting'
+    when ${hasState(db, "claimed", now)} then 'claimed'
+    when ${hasState(db, "gap", now)} then 'gap'
+    when ${hasState(db, "waiting", now)} then 'waiting'
     else 'parked'
   end)`;
 }

@@ -134,7 +134,7 @@ export function owedMessageTests(backend: Backend): void {
   });
 
   describe(`the list of messages on ${backend}`, () => {
-    it("is reached from the overview and from Failures, and agrees with their counts", async () => {
+    it("is reached from the overview, Failures and search, and agrees with their counts", async () => {
       await using shop = await openBlockedShop(backend);
       shop.errors.set("d1", REFUSED);
       await shop.receive("dan", "d1", "done");
@@ -147,6 +147,8 @@ export function owedMessageTests(backend: Backend): void {
       assert.deepEqual(await idsOn(shop, all), ["d1", "g1", "a3", "a2", "a1"]);
       assert.deepEqual(await idsOn(shop, await linkOn(shop, all, /^2 messages$/)), ["a3", "a2"]);
       assert.deepEqual(await idsOn(shop, await linkOn(shop, "failures", /^1 message$/)), ["d1"]);
+      const foundBy = async (text: string) => (await shop.get(`search&q=${text}`)).headers.get("location");
+      assert.deepEqual([await foundBy("crm"), await foundBy("ann")], [`?page=${all}`, "?page=messages&key=ann"]);
     });
 
     it("keeps a failing message among the parked ones while its retry runs", async () => {
@@ -190,7 +192,7 @@ export function owedMessageTests(backend: Backend): void {
       }
       const refused = {
         "status=done": /is not a status/,
-        "fingerprint=xyz": /eight hexadecimal digits/,
+        "fingerprint=xyz": /not a fingerprint/,
         "since=soon": /is not a time/,
         "after=17": /cursor of an earlier page/,
       };
