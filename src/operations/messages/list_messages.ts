@@ -117,11 +117,6 @@ export async function countMessages(
   return await core.storage.queries(inboxQueries).count(filter, core.clock.now());
 }
 
-/** Whether a consumer of this name has announced itself, or has stored a message. */
-export async function isKnownConsumer({ storage }: OutboxSetup, name: string): Promise<boolean> {
-  return (await storage.queries(messageQueries).knownConsumers([name])).length > 0;
-}
-
 /** Converts dead and owed rows for display. */
 export function listedMessages(core: OutboxSetup, rows: readonly Row[]): Promise<ListedMessage[]> {
   const privateEvents = new PrivateEvents(core);
