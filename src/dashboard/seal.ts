@@ -3,8 +3,9 @@
 import { Buffer } from "node:buffer";
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { parse } from "hono/utils/cookie";
-import type { Fields } from "./request.ts";
 import { cookieFor } from "./security.ts";
+
+type Fields = Readonly<Record<string, string | undefined>>;
 
 const COOKIE = "owed_seal";
 const CIPHER = "aes-256-gcm";

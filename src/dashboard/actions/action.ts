@@ -1,9 +1,10 @@
 // What every change that an operator can make has in common. A GET request previews an action with a dry run
 // (`pages/confirm.ts`), and the form's POST performs it (`perform.ts`).
 
+import type { Leftovers } from "../../operations/erase/erase.ts";
+import type { Remainder } from "../../operations/erase/remainders.ts";
 import type { PreviewOptions } from "../../operations/shared/preview.ts";
 import type { Fields, PageContext } from "../request.ts";
-import type { ErasurePreview } from "./erasure.ts";
 
 /** The fields that an operator types into a confirmation form, all unset. */
 export const INPUTS: Fields = { reason: undefined, minutes: undefined, rate: undefined };
@@ -23,6 +24,12 @@ export interface ActionResult {
   readonly messageIds?: readonly string[];
   /** What an erasure would leave. */
   readonly erasure?: ErasurePreview;
+}
+
+/** What an erasure shows in its preview. */
+export interface ErasurePreview extends Leftovers {
+  /** The events that are erased in place of the subject's own. */
+  readonly others: Pick<Remainder, "description" | "eventIds"> | undefined;
 }
 
 /** A change that an operator previews and then confirms. */

@@ -1,25 +1,13 @@
 import { createHash } from "node:crypto";
 import { REDACTED } from "../../declaration/redact.ts";
-import {
-  type Erased,
-  type EraseOptions,
-  eraseWithReceipt,
-  findLeftovers,
-  type Leftovers,
-} from "../../operations/erase/erase.ts";
+import { type Erased, type EraseOptions, eraseWithReceipt, findLeftovers } from "../../operations/erase/erase.ts";
 import { isRemainderKind, type Remainder, remainderOf } from "../../operations/erase/remainders.ts";
 import { referenceIn, withReference } from "../../operations/shared/references.ts";
 import { type Fields, href, type PageContext, RequestError, required } from "../request.ts";
-import type { Action, ActionResult, RunOptions } from "./action.ts";
+import type { Action, ActionResult, ErasurePreview, RunOptions } from "./action.ts";
 
 /** The fields that name a person. */
 export const SUBJECT_FIELDS: readonly string[] = ["key", "actor"];
-
-/** What an erasure shows in its preview. */
-export interface ErasurePreview extends Leftovers {
-  /** The events that are erased in place of the subject's own. */
-  readonly others: Pick<Remainder, "description" | "eventIds"> | undefined;
-}
 
 /**
  * Erases the records of one event, key or actor. With the field `others`, it erases instead the events that such an

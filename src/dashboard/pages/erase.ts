@@ -2,7 +2,8 @@ import { html } from "hono/html";
 import { findLeftovers, type Leftovers } from "../../operations/erase/erase.ts";
 import type { Remainder } from "../../operations/erase/remainders.ts";
 import { referenceIn } from "../../operations/shared/references.ts";
-import { type ErasurePreview, hasSubject, recordedRemainders, selectorOf, SUBJECT_FIELDS } from "../actions/erasure.ts";
+import type { ErasurePreview } from "../actions/action.ts";
+import { hasSubject, recordedRemainders, selectorOf, SUBJECT_FIELDS } from "../actions/erasure.ts";
 import { control } from "../filters.ts";
 import { type Fields, href, isBadInput, type PageContext, RequestError, withUserInput } from "../request.ts";
 import {

@@ -8,7 +8,7 @@ import { pauseQueries, type PauseSnapshot } from "../../storage/sql/queries/paus
 import { isEventId } from "../../util/uuid.ts";
 import type { RelayReport } from "../monitor/workers.ts";
 import { pausedTargets, withReference } from "../shared/references.ts";
-import type { Erased } from "./erase.ts";
+import type { Erased } from "./result.ts";
 import { searchQueries } from "./search_queries.ts";
 import type { SearchTerm } from "./search_term.ts";
 
