@@ -16,6 +16,7 @@ import { UsageError } from "./exit_codes.ts";
 import { importApp } from "./import_app.ts";
 import { configureLogging, logLevel } from "./logging.ts";
 import { commandNames } from "./command_names.ts";
+import { rejectOtherTables } from "./other_tables.ts";
 import { didYouMean, printNotice } from "./output.ts";
 import { databaseLabel, type OpenedStorage, openPlaceholder, openStorage } from "./open_storage.ts";
 import { namespaceOf, warnOfUnusedNamespace } from "./unused_settings.ts";
@@ -36,6 +37,8 @@ export interface App {
   readonly label: string;
   /** Whether the database is migrated automatically. */
   readonly migratesItself: boolean;
+  /** Whether the command has opened a file that does not exist yet. */
+  readonly isNew?: boolean;
   /** An application with its declarations, or direct table access without any. */
   readonly kind: "declared" | "tables";
   /** Present if the application is the example shop. */
@@ -283,10 +286,10 @@ function placeholderReceiver(key: string): Receiver {
 }
 
 function appOf(outbox: Outbox, name: string, opened: OpenedStorage, kind: App["kind"]): App {
-  const { address: database, migratesItself } = opened;
+  const { address: database, migratesItself, isNew } = opened;
   const outboxName = nameOf(outbox);
   const label = labelOf(database, outbox);
-  return { outbox, outboxName, name, database, label, migratesItself, kind };
+  return { outbox, outboxName, name, database, label, migratesItself, isNew, kind };
 }
 
 /** Outboxes may share a database, so a prompt also names the schema or prefix, and the outbox. */
@@ -305,13 +308,14 @@ function describeDatabase({ address }: OpenedStorage): string {
  *
  * @throws {MigrationsMissing} if a configured database has pending migrations
  */
-export async function requireMigrated({ outbox, migratesItself }: App): Promise<void> {
+export async function requireMigrated({ outbox, migratesItself, kind }: App): Promise<void> {
   const storage = backendOf(outbox.storage);
   if (migratesItself) await storage.migrate();
   const missing = await storage.pendingMigrations();
   if (missing.length > 0) {
     // Row-level security may be hiding the records, and migrating would not help then.
     await coreOf(outbox, "check the database").databaseCheck.require();
+    if (kind === "tables") await rejectOtherTables(outbox);
     throw new MigrationsMissing(storage, missing);
   }
 }

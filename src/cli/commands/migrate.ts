@@ -9,6 +9,7 @@ import { type Command, defineCommand, exampleFooter } from "../command.ts";
 import { UsageError } from "../exit_codes.ts";
 import { type Report, reportOnEach } from "../each_outbox.ts";
 import { type App, type AppRequest, openApp } from "../open_app.ts";
+import { rejectOtherTables } from "../other_tables.ts";
 import { printVerbatim } from "../output.ts";
 import { appArgument, integerOption } from "../options.ts";
 import { backendOf } from "../../storage/contract/backend.ts";
@@ -96,6 +97,7 @@ async function waitAndApply(request: AppRequest): Promise<number> {
 
 async function apply(app: App): Promise<Report> {
   const storage = backendOf(app.outbox.storage);
+  if (app.kind === "tables" && !app.isNew) await rejectOtherTables(app.outbox);
   const applied = await storage.migrate();
   const done = applied.map(({ version, name }) => `Applied migration ${version} ${name} to ${storage.address}.`);
   return { text: () => done.length > 0 ? done : UP_TO_DATE };

@@ -7,6 +7,7 @@ import { select } from "./select.ts";
 import { flag, instant, json, text } from "../sql/columns.ts";
 import { missingObjects } from "./inspect.ts";
 import { mysqlMigrations } from "./migrations/migrator.ts";
+import { OWN_DATABASE } from "./own_database.ts";
 import { tableLocks } from "./table_locks.ts";
 import type { FailureRecord } from "../contract/failures.ts";
 import { deliveriesOfEvents, listedDeliveries } from "./statements/fragments/lists.ts";
@@ -40,6 +41,15 @@ export function mysqlReads(connections: Connections): DatabaseReads {
 
     async tableLocks(): Promise<TableLock[]> {
       return await tableLocks(onWorkPool("inspect the database"), tables.prefix);
+    },
+
+    async namespaces(): Promise<string[]> {
+      const rows = await select(onWorkPool("inspect the database"), {
+        sql: (columns) =>
+          escapedSql`select ${columns} from information_schema.tables where table_schema = ${OWN_DATABASE}`,
+        columns: { table: text("table_name") },
+      });
+      return rows.flatMap(({ table }) => /^(\w*)migrations_additive$/.exec(table)?.[1] ?? []);
     },
 
     /** MySQL has no notification channel to test. */

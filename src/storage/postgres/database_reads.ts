@@ -11,6 +11,9 @@ import type { FailureRecord } from "../contract/failures.ts";
 import type { Run } from "./drivers/client.ts";
 import { query } from "./statements/statement.ts";
 import { codeOf, isMissingSchema } from "./drivers/errors.ts";
+import { text } from "../sql/columns.ts";
+import { Reader } from "../sql/reader.ts";
+import { sql } from "../sql/template.ts";
 
 const INSUFFICIENT_PRIVILEGE = "42501";
 
@@ -28,6 +31,14 @@ export function postgresReads(
 
     async tableLocks(): Promise<TableLock[]> {
       return await tableLocks(runner, schema, migrationsOf(schema));
+    },
+
+    async namespaces(): Promise<string[]> {
+      const rows = await new Reader(runner, "inspect the database").rows({
+        sql: (columns) => sql`select ${columns} from pg_tables where tablename = 'migrations_additive'`,
+        columns: { name: text("schemaname") },
+      });
+      return rows.map(({ name }) => name);
     },
 
     async receivesNotifications(withinMs: number): Promise<boolean | null> {

@@ -41,6 +41,11 @@ export function sqliteReads(database: Database<unknown>): DatabaseReads {
       return Promise.resolve([]);
     },
 
+    async namespaces(): Promise<string[]> {
+      const objects = await run(database.sql.schemaObjects, {});
+      return objects.flatMap(({ label }) => /^table (\w*)migrations_additive$/.exec(label)?.[1] ?? []);
+    },
+
     // SQLite has no notification channel to test.
     receivesNotifications(_withinMs: number): Promise<boolean | null> {
       return Promise.resolve(null);

@@ -6,6 +6,7 @@ import { freePort } from "../../support/free_port.ts";
 import { freshMysqlDatabase, type MysqlDatabase } from "../../support/mysql.ts";
 import outboxOn, { Noted } from "../../support/cli/apps/function.ts";
 import { app, commandHost, relay } from "../../support/cli/command.ts";
+import { assertKeepsToExistingTables } from "../../suite/other_tables.ts";
 
 const APP = app("function");
 
@@ -13,6 +14,11 @@ describe("the command on MySQL", () => {
   let database: MysqlDatabase;
   before(async () => void (database = await freshMysqlDatabase()));
   after(() => database[Symbol.asyncDispose]());
+
+  it("does not take the default prefix if the outbox has another", async () => {
+    await using other = await freshMysqlDatabase();
+    await assertKeepsToExistingTables(other.url, "OWED_PREFIX", "owed_");
+  });
 
   it("migrates, delivers, inspects and repairs an outbox with a prefix", async () => {
     await using host = commandHost({ DATABASE_URL: database.url, OWED_PREFIX: "shop_", OWED_MAX_CONNECTIONS: "4" });

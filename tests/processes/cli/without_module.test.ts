@@ -3,7 +3,8 @@ import { it } from "node:test";
 import { createOutbox, event, fire, receiver } from "@owed/outbox";
 import { postgresStorage } from "@owed/outbox/postgres";
 import { app, commandHost } from "../../support/cli/command.ts";
-import { freshDatabase } from "../../support/databases.ts";
+import { freshDatabase, temporaryFile } from "../../support/databases.ts";
+import { assertKeepsToExistingTables } from "../../suite/other_tables.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
 
 const ARGUMENTS: Record<string, readonly string[]> = {
@@ -37,4 +38,14 @@ it("every command that a load error names works from DATABASE_URL and OWED_SCHEM
     assert.match(stderr, /no application named; on the tables of/, name);
   }
   assert.deepEqual((await storage.findDeliveries({})).map(({ status }) => status), ["cancelled"]);
+});
+
+it("a command does not take the default schema if the outbox has another", async () => {
+  await using database = await freshDatabase();
+  await assertKeepsToExistingTables(database.url, "OWED_SCHEMA", "owed");
+});
+
+it("a command does not take the default prefix if a file's outbox has another", async () => {
+  await using file = temporaryFile();
+  await assertKeepsToExistingTables(file.url, "OWED_PREFIX", "owed_");
 });

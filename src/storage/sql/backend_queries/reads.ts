@@ -7,6 +7,8 @@ export interface DatabaseReads {
   inspect(now?: Instant): Promise<DatabaseFacts>;
   /** Lists the locked tables without waiting for them. Works before migrating. SQLite has no such locks. */
   tableLocks(): Promise<TableLock[]>;
+  /** The schemas on Postgres, or else the prefixes, under which the database has an outbox. Works before migrating. */
+  namespaces(): Promise<string[]>;
   /** Whether a test notification arrives in time. Null if the backend does not notify through the database. */
   receivesNotifications(withinMs: number): Promise<boolean | null>;
   /** The attempt histories of an event's deliveries, by delivery id. With `deliveryId`, may omit all others. */
