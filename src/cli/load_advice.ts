@@ -36,6 +36,9 @@ export function loadAdvice(error: unknown): string {
 /** Says how to load a module that this runtime cannot resolve or parse. Null for any other error. */
 function runtimeAdvice(error: unknown): string | null {
   if (!isError(error) || process.versions.bun) return null;
+  if (error.message.includes("--sloppy-imports")) {
+    return 'That flag is Deno\'s: put it right after "deno run", or add "unstable": ["sloppy-imports"] to deno.json.';
+  }
   if (UNKNOWN_PACKAGE.test(error.message)) {
     const remedy = process.versions.deno ? 'add it to deno.json, as in "imports": { "@/": "./" }' : RUN_WITH_BUN;
     return `If that is a tsconfig.json alias for your own files, ${remedy}.`;

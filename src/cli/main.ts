@@ -7,8 +7,8 @@ import { exitCodes, UsageError } from "./exit_codes.ts";
 import { reportFailure } from "./report_failure.ts";
 import { logLevel } from "./logging.ts";
 import { type BuiltIn, setCommonOptions } from "./open_app.ts";
-import { printVerbatim } from "./output.ts";
-import { describeOldRuntime } from "../util/runtime_version.ts";
+import { printVerbatim, reserveStdout } from "./output.ts";
+import { describeUnsupportedRuntime } from "../util/runtime_version.ts";
 
 /** Parses the arguments and runs the command. Returns the exit code and never throws. */
 export async function main(args: readonly string[], builtIn: BuiltIn = {}): Promise<number> {
@@ -16,8 +16,8 @@ export async function main(args: readonly string[], builtIn: BuiltIn = {}): Prom
   process.stdout.off("error", ignoreClosedPipe).on("error", ignoreClosedPipe);
   process.stderr.off("error", ignoreLogFailure).on("error", ignoreLogFailure);
   try {
-    const oldRuntime = describeOldRuntime(["Deno", "Bun", "Node"]);
-    if (oldRuntime !== undefined) throw new UsageError(oldRuntime);
+    const unsupported = describeUnsupportedRuntime(["Deno", "Bun", "Node"]);
+    if (unsupported !== undefined) throw new UsageError(unsupported);
     const { envFiles, outboxes, line } = extractCommonOptions(args);
     checkBuiltIn(builtIn);
     if (line[0] !== "completion") loadEnvFiles(envFiles);
@@ -44,6 +44,9 @@ async function execute(line: readonly string[]): Promise<number> {
     return exitCodes.ok;
   }
   using _crashes = surviveDriverCrashes();
+  // What a relay's receivers print is the application's log, and stays where it is unless JSON was asked for.
+  const isPlainRelay = args.command === "run" && !Reflect.get(args, "json");
+  using _stdout = isPlainRelay ? undefined : reserveStdout();
   const command = commands.find(({ name }) => name === args.command)!;
   return await command.execute(args) ?? exitCodes.ok;
 }

@@ -1,3 +1,4 @@
+import { Console } from "node:console";
 import process from "node:process";
 import { findSimilar } from "@optique/core/suggestion";
 import { formatAge } from "../util/duration.ts";
@@ -5,6 +6,34 @@ import { escapeControls } from "../util/escape.ts";
 
 /** One line or several. A line feed inside a line is data, and is escaped. */
 export type Lines = string | readonly string[];
+
+/** The methods of `console` that write to stdout. Under Bun and Deno, they bypass `process.stdout.write`. */
+const PRINTING_METHODS = [
+  ["log", "info", "debug", "dir", "dirxml", "table", "count", "countReset"],
+  ["group", "groupCollapsed", "groupEnd", "time", "timeLog", "timeEnd"],
+].flat();
+
+/** The real `write` of stdout, while that is reserved. */
+let reservedWrite: typeof process.stdout.write | undefined;
+
+/** Sends what the application prints to stderr, so that stdout holds only the command's result. */
+export function reserveStdout(): Disposable {
+  const { stdout, stderr } = process;
+  const { write } = stdout;
+  const methodsOf = (source: object): object =>
+    Object.fromEntries(PRINTING_METHODS.map((name) => [name, Reflect.get(source, name)]));
+  const original = methodsOf(console);
+  reservedWrite = write.bind(stdout);
+  stdout.write = stderr.write.bind(stderr);
+  Object.assign(console, methodsOf(new Console(stderr)));
+  return {
+    [Symbol.dispose]() {
+      reservedWrite = undefined;
+      stdout.write = write;
+      Object.assign(console, original);
+    },
+  };
+}
 
 /** Writes lines to stdout, with their control characters escaped. Resolves once they are flushed. */
 export async function printLines(lines: Lines): Promise<void> {
@@ -14,7 +43,8 @@ export async function printLines(lines: Lines): Promise<void> {
 /** Writes text that holds no stored data, such as help or SQL, to stdout unescaped. Resolves once it is flushed. */
 export async function printVerbatim(text: string): Promise<void> {
   await new Promise<void>((resolve, reject) => {
-    process.stdout.write(`${text}\n`, (error) => {
+    const write = reservedWrite ?? process.stdout.write.bind(process.stdout);
+    write(`${text}\n`, (error) => {
       // A closed pipe (`| head`) is not an error.
       if (error && (error as { code?: unknown }).code !== "EPIPE") reject(error);
       else resolve();

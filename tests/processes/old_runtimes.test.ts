@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import process from "node:process";
 import { describe, it } from "node:test";
 import { NODE_FLAGS, runtimePath } from "../support/processes.ts";
 
@@ -64,6 +65,15 @@ describe("createOutbox", () => {
       runAfter(disguise, APPLICATION).stderr,
       /Error: owed needs Node 26 or later, and this is Node 20\.9\.0/,
     );
+  });
+
+  it("refuses Node's --no-async-context-frame, as an argument or in NODE_OPTIONS", () => {
+    const flag = "--no-async-context-frame";
+    const env = { ...process.env, NODE_OPTIONS: flag };
+    const inherited = spawnSync(runtimePath("node"), [...NODE_FLAGS, ...APPLICATION], { encoding: "utf8", env });
+    for (const { stderr } of [runAfter("", [flag, ...APPLICATION]), inherited]) {
+      assert.match(stderr, /Error: owed cannot run with --no-async-context-frame/);
+    }
   });
 
   it("accepts the old Deno of a serverless host", () => {

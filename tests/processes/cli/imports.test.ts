@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { thisRuntime } from "../../support/processes.ts";
-import { type Ended, relay } from "../../support/cli/command.ts";
+import { app, type Ended, relay } from "../../support/cli/command.ts";
 
 // Inside the repository, so that the modules find their dependencies.
 const folder = mkdtempSync(fileURLToPath(new URL("../../.examples-", import.meta.url)));
@@ -35,13 +35,25 @@ describe("the application's imports", () => {
   after(() => rmSync(folder, { recursive: true }));
 
   it("loads relative imports as a bundler does, or names Deno's flag", async () => {
-    const { code, stdout, stderr } = await run(`
+    const { code, stderr } = await run(`
     import a from "./db"; import b from "./db/"; import c from "./mail"; import d from "./typed.js";
     import e from "./both.js";
     receivers = async () => (console.log(a, b, c, d, e, (await import("./late")).default), []);`);
-    if (thisRuntime === "deno") return assert.match(stderr, /--sloppy-imports/);
+    if (thisRuntime === "deno") {
+      return assert.match(stderr, /--sloppy-imports.*right after "deno run", or .* deno\.json/);
+    }
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^db\.ts db\/index\.ts mail\/index\.ts typed\.ts both\.js late\.ts$/m);
+    assert.match(stderr, /^db\.ts db\/index\.ts mail\/index\.ts typed\.ts both\.js late\.ts$/m);
+  });
+
+  it("keeps what a module prints out of the command's JSON and SQL, but not out of a relay's output", async () => {
+    for (const args of [["status"], ["run", "--once", "--json"]]) {
+      const { stdout, stderr } = await relay([...args, app("noisy")]);
+      assert.equal(JSON.parse(stdout).dead, 0);
+      assert.match(stderr, /by log.*by info.*by table.*by write.*by the function/s);
+    }
+    assert.match((await relay(["migrate", app("noisy"), "--print"])).stdout, /^begin immediate;/);
+    assert.match((await relay(["run", app("noisy"), "--once"])).stdout, /^printed by log/);
   });
 
   it("names the remedy for a path alias", async () => {
@@ -61,9 +73,9 @@ describe("the application's imports", () => {
   it("loads a module that reads process.env instead, with the framework's environment file", async () => {
     const envFile = join(folder, ".env.local");
     writeFileSync(envFile, "MAIL_URL=smtp://127.0.0.1\n");
-    const { code, stdout, stderr } = await run("console.log(process.env.MAIL_URL);", "--env-file", envFile);
+    const { code, stderr } = await run("console.log(process.env.MAIL_URL);", "--env-file", envFile);
     assert.equal(code, 0, stderr);
-    assert.match(stdout, /^smtp:\/\/127\.0\.0\.1$/m);
+    assert.match(stderr, /^smtp:\/\/127\.0\.0\.1$/m);
   });
 
   it("names the remedy for a decorator", { skip: thisRuntime !== "node" }, async () => {
