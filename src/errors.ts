@@ -115,10 +115,11 @@ export class MigrationsMissing extends Error {
   ) {
     const list = missing.map(({ version, name }) => `${version} "${name}"`).join(", ");
     const are = missing.length === 1 ? `migration ${list} is` : `migrations ${list} are`;
-    super(
-      `Cannot use the ${name} database at ${address}: ${are} missing; ` +
-        `run "${owedCommand("migrate")}", or call storage.migrate()`,
-    );
+    // No command can reach a database in memory, which migrates itself unless a transaction holds its connection.
+    const advice = address === ":memory:"
+      ? "await storage.migrate() before you open your own first transaction"
+      : `run "${owedCommand("migrate")}", or call storage.migrate()`;
+    super(`Cannot use the ${name} database at ${address}: ${are} missing; ${advice}`);
     this.missing = missing.map(({ version, name }) => ({ version, name }));
   }
 }

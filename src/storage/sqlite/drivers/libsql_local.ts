@@ -58,9 +58,10 @@ export class LocalLibsql<Tx extends LibsqlTransaction> implements SqliteClient<T
   async locate(): Promise<DatabaseLocation> {
     const databases = await this.read({ sql: "pragma database_list", args: [] });
     const path = databases.find((row) => row.name === "main")?.file;
+    // Before any further query, which could find the only connection taken by the application's first transaction.
+    if (typeof path !== "string" || path === "") return { kind: "memory" };
     const [busy] = await this.read({ sql: "pragma busy_timeout", args: [] });
     this.#busyTimeoutMs = Number(busy?.timeout ?? 0);
-    if (typeof path !== "string" || path === "") return { kind: "memory" };
     this.#onFile?.(path);
     return { kind: "file", path };
   }

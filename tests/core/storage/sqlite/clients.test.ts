@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type Client, createClient, type Transaction } from "@libsql/client";
+import { createOutbox, event, fire as fireEvent, joinTransaction } from "../../../../mod.ts";
 import { libsqlStorage, queuedClient } from "../../../../src/storage/sqlite/mod.ts";
 import { type Backend, backendOf } from "../../../../src/storage/contract/backend.ts";
 import { claim, count, fire, GivenFile } from "./given.ts";
@@ -25,6 +26,40 @@ describe("libSQL: clients", () => {
     const rows = await storage.transaction(async ({ client }) => (await client.execute("select 1 as one")).rows);
     assert.equal(rows[0]!.one, 1);
     await storage.close();
+  });
+
+  it("a local client with the constructor of a release before 0.18 is refused", () => {
+    class Sqlite3Client {
+      constructor(_path: string, _options: object, _db: object, _intMode: string) {}
+    }
+    const client = createClient({ url: ":memory:" });
+    Object.defineProperty(client, "constructor", { value: Sqlite3Client });
+    assert.throws(() => libsqlStorage(client), /upgrade @libsql\/client to 0\.18 or later/);
+    client.close();
+  });
+
+  it("a first joined transaction in memory is told to migrate first, and the storage then works", async () => {
+    const client = createClient({ url: ":memory:" });
+    const Placed = event<null>("orders.placed");
+    const outbox = createOutbox({ storage: libsqlStorage(client), receivers: [], events: [Placed] });
+    const place = async (): Promise<void> => {
+      const trx = await client.transaction("write");
+      try {
+        await fireEvent(joinTransaction(outbox, trx), Placed(null));
+        await trx.commit();
+      } finally {
+        trx.close();
+      }
+    };
+    await assert.rejects(
+      place(),
+      /at :memory:.*await storage\.migrate\(\) before you open your own first transaction$/,
+    );
+    await outbox.storage.migrate();
+    await place();
+    assert.equal((await client.execute("select id from owed_events")).rows.length, 1);
+    await outbox.close();
+    client.close();
   });
 
   it("every integer mode gives the same records", async () => {
