@@ -110,6 +110,11 @@ describe("first use of MySQL", () => {
     await assertRejected(app, /no database is selected; name one in the URL/);
   });
 
+  it("rejects a pool that sets the session's timestamp", async () => {
+    await using app = openApp(database.url, (connection) => connection.query("set timestamp = 1700000000"));
+    await assertRejected(app, /the session variable timestamp is set/);
+  });
+
   it("rejects a pool without autocommit, but joins a connection without it", async () => {
     await using manual = openApp(database.url, (connection) => connection.query("set autocommit = 0"));
     await assertRejected(manual, /autocommit is off/);

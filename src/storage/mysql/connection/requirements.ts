@@ -18,6 +18,8 @@ export interface Setup {
   readonly database: string | null;
   /** Whether the binary log records statements instead of rows. */
   readonly logsStatements: boolean;
+  /** Whether the session variable `timestamp` holds the clock at another time. */
+  readonly isClockStopped: boolean;
   /** One of the outbox's tables that has another storage engine, if any has. */
   readonly nonInnoDbTable: string | null;
 }
@@ -29,6 +31,8 @@ export function readSetup(session: MysqlSession, { prefix }: MysqlTables): Promi
     version: text("version()"),
     database: nullable(text(OWN_DATABASE)),
     logsStatements: flag("@@log_bin and @@binlog_format = 'STATEMENT'"),
+    // `sysdate()` ignores that variable. The margin allows for a change of daylight saving time.
+    isClockStopped: flag("abs(timestampdiff(hour, now(), sysdate())) > 1"),
     nonInnoDbTable: nullable(text(escapedSql`(
       select min(table_name)
       from information_schema.tables
@@ -39,7 +43,7 @@ export function readSetup(session: MysqlSession, { prefix }: MysqlTables): Promi
 
 /** @throws {TypeError} if the server, the session or the tables are unsafe */
 export function requireSafeSetup(setup: Setup, address: string): void {
-  const { version, database, logsStatements, nonInnoDbTable: table } = setup;
+  const { version, database, logsStatements, isClockStopped, nonInnoDbTable: table } = setup;
   const reject = (problem: string): never => {
     throw new TypeError(`Cannot use the database at ${address}: ${problem}`);
   };
@@ -50,6 +54,7 @@ export function requireSafeSetup(setup: Setup, address: string): void {
   if (logsStatements) {
     reject("binlog_format is STATEMENT, which cannot log writes at READ COMMITTED; set it to ROW");
   }
+  if (isClockStopped) reject("the session variable timestamp is set, which stops the outbox's clock; do not set it");
   if (table !== null) {
     reject(
       `the table ${table} is not InnoDB, so a rollback would not undo it; run: alter table ${table} engine = InnoDB`,
