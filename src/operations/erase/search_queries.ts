@@ -1,6 +1,7 @@
 // Searches the stored rows for a key or actor. No index serves this, so each search scans its table.
 import { Buffer } from "node:buffer";
 import { type Column, largeText, mapped, nullable, text } from "../../storage/sql/columns.ts";
+import { ALL_EVENTS } from "../../storage/sql/fragments.ts";
 import { Reader } from "../../storage/sql/reader.ts";
 import type { Runner } from "../../storage/sql/runner.ts";
 import { joined, raw, type Sql, sql, when } from "../../storage/sql/template.ts";
@@ -14,11 +15,11 @@ type ColumnType = "name" | "text" | "json" | "bytes";
 
 /** A table to search. */
 interface SearchedTable<Name extends string, Owner> {
-  /** The text after `from`, with a `where` clause. */
-  readonly source: Sql;
+  /** The text after `from`, with a `where` clause. `after` is the `id` of the previous page's last row. */
+  readonly source: (after: string | undefined) => Sql;
   readonly alias: string;
-  /** Makes a value of the column `id`, by which the search pages. Absent for a table of short rows without one. */
-  readonly idOf?: (id: string) => Sql;
+  /** False for a table of short rows that has no column `id`. Default: true. */
+  readonly isPaged?: boolean;
   /** The columns that say whose row it is. */
   readonly owner: { readonly [Field in keyof Owner]: Column<Owner[Field]> };
   readonly columns: Readonly<Record<Name, ColumnType>>;
@@ -53,7 +54,7 @@ export function searchQueries(runner: Runner) {
 
   /** The database finds the candidates, and the term decides whether it occurs in them as a whole word. */
   async function* search<Name extends string, Owner>(
-    { source, alias, idOf, owner, columns }: SearchedTable<Name, Owner>,
+    { source, alias, isPaged = true, owner, columns }: SearchedTable<Name, Owner>,
     term: SearchTerm,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<Holder<Name, Owner>, void> {
@@ -63,16 +64,15 @@ export function searchQueries(runner: Runner) {
     const id = raw(`${alias}.id`);
     const selected: Record<string, Column<unknown>> = {
       ...owner,
-      ...idOf && { rowId: text(id) },
+      ...isPaged && { rowId: text(id) },
       ...Object.fromEntries(searched.map(([name, type]) => [`stored_${name}`, valueOf(`${alias}.${name}`, type)])),
     };
+    const page = isPaged ? sql`order by ${id} limit ${PAGE_ROWS}` : raw("");
     let after: string | undefined;
     do {
       signal?.throwIfAborted();
-      const page = idOf &&
-        sql`and ${when(after, (last) => sql`${id} > ${idOf(last)}`)} order by ${id} limit ${PAGE_ROWS}`;
       const rows = await reader.rows<Record<string, unknown>>({
-        sql: (list) => sql`select ${list} from ${source} and (${isCandidate}) ${page ?? raw("")}`,
+        sql: (list) => sql`select ${list} from ${source(after)} and (${isCandidate}) ${page}`,
         columns: selected,
       });
       for (const row of rows) {
@@ -80,8 +80,16 @@ export function searchQueries(runner: Runner) {
           .filter(([, value]) => term.isIn(value));
         if (held.length > 0) yield { ...row, values: Object.fromEntries(held) } as Holder<Name, Owner>;
       }
-      after = rows.length === PAGE_ROWS ? rows.at(-1)!.rowId as string | undefined : undefined;
+      after = isPaged && rows.length === PAGE_ROWS ? rows.at(-1)!.rowId as string : undefined;
     } while (after !== undefined);
+  }
+
+  /** A table that is paged by its integer `id`. */
+  function byRowId(rows: Sql, alias: string): Pick<SearchedTable<never, unknown>, "source" | "alias"> {
+    return {
+      alias,
+      source: (after) => sql`${rows} and ${when(after, (id) => sql`${raw(alias)}.id > ${db.rowId(id)}`)}`,
+    };
   }
 
   const ofMessage = { consumer: text("message.consumer"), messageId: text("message.message_id") };
@@ -92,9 +100,8 @@ export function searchQueries(runner: Runner) {
     events: (term: SearchTerm, signal?: AbortSignal) =>
       search(
         {
-          source: db.inKeyOrder("events", "event"),
+          source: (above = ALL_EVENTS.above) => db.events({ ...ALL_EVENTS, above }),
           alias: "event",
-          idOf: db.uuid,
           owner: { eventId: text("event.id") },
           columns: {
             key: "name",
@@ -122,12 +129,13 @@ export function searchQueries(runner: Runner) {
       const columns = { target: "name", order_key: "name", last_error: "text", failures: "json" } as const;
       // Successes come last, so that a delivery is not missed while it moves there.
       for (const source of [db.inKeyOrder("deliveries", "delivery"), ...ofSuccesses]) {
-        yield* search({ source, alias: "delivery", idOf: db.rowId, owner: ofDelivery, columns }, term, signal);
+        yield* search({ ...byRowId(source, "delivery"), owner: ofDelivery, columns }, term, signal);
       }
-      const source = sql`${db.table("cancellations")} request
+      const requests = sql`${db.table("cancellations")} request
         join ${db.table("deliveries")} delivery on delivery.id = request.delivery_id
         where true`;
-      yield* search({ source, alias: "request", owner: ofDelivery, columns: { reason: "text" } }, term, signal);
+      const table = { source: () => requests, alias: "request", isPaged: false };
+      yield* search({ ...table, owner: ofDelivery, columns: { reason: "text" } }, term, signal);
     },
 
     /** Searches the consumers' messages. A dead one may be found twice. */
@@ -135,20 +143,24 @@ export function searchQueries(runner: Runner) {
       term: SearchTerm,
       signal?: AbortSignal,
     ): AsyncGenerator<Holder<"key" | "message_id", { consumer: string; messageId: string }>> {
-      const table = { alias: "message", idOf: db.rowId, owner: ofMessage };
       const content = { key: "name", message_id: "text", body: "bytes", headers: "json" } as const;
       const inbox = sql`${db.table("inbox")} message where true`;
       const ofInbox = { ...content, last_error: "text", failures: "json" } as const;
-      yield* search({ ...table, source: inbox, columns: ofInbox }, term, signal);
+      yield* search({ ...byRowId(inbox, "message"), owner: ofMessage, columns: ofInbox }, term, signal);
       const dead = db.inKeyOrder("dead_messages", "message");
-      yield* search({ ...table, source: dead, columns: { ...content, error: "text" } }, term, signal);
+      yield* search(
+        { ...byRowId(dead, "message"), owner: ofMessage, columns: { ...content, error: "text" } },
+        term,
+        signal,
+      );
     },
 
     /** Searches the consumers' ranks. */
     ranks: (term: SearchTerm, signal?: AbortSignal) =>
       search(
         {
-          source: sql`${db.table("ranks")} key_rank where true`,
+          source: () => sql`${db.table("ranks")} key_rank where true`,
+          isPaged: false,
           alias: "key_rank",
           owner: { consumer: text("key_rank.consumer"), messageId: text("key_rank.message_id") },
           columns: { key: "name", message_id: "text" },
