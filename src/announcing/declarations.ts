@@ -58,6 +58,10 @@ interface RouteVariant {
 export interface PrivateEvent {
   readonly name: string;
   readonly topics: readonly string[];
+  /** Its private paths. */
+  readonly paths: readonly string[];
+  /** Set if a consumer's `decode` builds the payload, so that the paths say nothing about the stored body. */
+  readonly hasDecoder?: true | undefined;
 }
 
 /**
@@ -168,14 +172,15 @@ function privateEventsOf({ registry }: AppSetup): Declaration[] {
   return [...registry.events.values()].filter((event) => event.private.length > 0).map((event) => {
     const ofPublishers = registry.receiversOf(event.name).map(({ policy }) => policy.publishes?.topic);
     const topics = [publishedTopic(event), ...ofPublishers.filter((topic) => typeof topic === "string")];
-    return privateDeclarationOf({ name: event.name, topics });
+    return privateDeclarationOf({ name: event.name, topics, paths: event.private });
   });
 }
 
 /** The row that tells other processes to mask an event's keys. */
-export function privateDeclarationOf({ name, topics }: PrivateEvent): Declaration {
+export function privateDeclarationOf({ name, topics, paths, hasDecoder }: PrivateEvent): Declaration {
   // Processes that know different topics must not replace each other's row.
-  const definition = JSON.stringify({ name, topics: [...new Set(topics)].sort() } satisfies PrivateEvent);
+  const event: PrivateEvent = { name, topics: [...new Set(topics)].sort(), paths: paths.toSorted(), hasDecoder };
+  const definition = JSON.stringify(event);
   return { kind: PRIVATE, name: createHash("sha256").update(definition).digest("hex"), definition };
 }
 

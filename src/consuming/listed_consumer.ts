@@ -1,11 +1,13 @@
 import type { KeepRetryingOptions, ListedConsumer } from "../declaration/consumer_list.ts";
 import { clampedConcurrency } from "../delivery/concurrency.ts";
+import { isUnreadable } from "../messaging/decode_envelope.ts";
 import type { BoundConsumer } from "./bound_consumer.ts";
 import { transactionSlotsOf } from "./execute.ts";
 import { ADVANCE_EVERY_MS } from "./maintenance.ts";
 import { RetryLoop } from "./retry_loop.ts";
 import { retryDue } from "./single_call.ts";
 import { slotsFor } from "./slots.ts";
+import { readStored } from "./stored_message.ts";
 
 const MILLENNIUM_MS = 1000 * 365 * 86_400_000;
 
@@ -15,6 +17,10 @@ export function listedConsumerOf(consumer: BoundConsumer): ListedConsumer {
   return {
     name,
     events: new Map(handlers.entries().map(([topic, { event }]) => [topic, event])),
+    decodeStored: consumer.policy.decode && ((message) => {
+      const { read } = readStored(consumer, message);
+      return isUnreadable(read) ? undefined : read;
+    }),
     keepRetrying: (options) => keepRetrying(consumer, options),
     retryDue: (options) => retryDue(options.now === undefined ? consumer : consumer.at(options.now), options),
     nextDue: () => nextDue(consumer),

@@ -49,9 +49,12 @@ function createDeclarationState(): { isDeclared: boolean } {
   return { isDeclared: false };
 }
 
-async function declarePrivateFields({ name, core, storage, handlers, clock }: BoundConsumer): Promise<void> {
+async function declarePrivateFields({ name, core, storage, handlers, policy, clock }: BoundConsumer): Promise<void> {
+  const hasDecoder = policy.decode && true;
   const declarations = [...handlers].filter(([, { event }]) => event.private.length > 0)
-    .map(([topic, { event }]) => privateDeclarationOf({ name: event.name, topics: [topic] }));
+    .map(([topic, { event }]) =>
+      privateDeclarationOf({ name: event.name, topics: [topic], paths: event.private, hasDecoder })
+    );
   if (declarations.length === 0) return;
   await storage.queries(applicationQueries).declare(core?.identity.app ?? DEFAULT_APP, declarations, clock.now()).catch(
     (error) => {

@@ -9,12 +9,31 @@ export interface ListedConsumer {
   readonly name: string;
   /** The consumer's declaration of each topic's event. */
   readonly events: ReadonlyMap<string, AnyEventDefinition>;
+  /** If it has its own `decode`, reads a stored message with that. Returns undefined for an unreadable one. */
+  readonly decodeStored: ((message: StoredBody) => DecodedPayload | undefined) | undefined;
   /** Retries its parked messages and maintains its inbox until `signal` aborts. Outlasts outages. */
   keepRetrying(options: KeepRetryingOptions): Promise<void>;
   /** Retries due messages one at a time and maintains its inbox. Returns how many ran, or 0 after a failure, which it logs. */
   retryDue(options: RetryDueOptions): Promise<number>;
   /** Milliseconds until a parked message can be retried, or null if there is none. */
   nextDue(): Promise<number | null>;
+}
+
+/** A message as the inbox stores it. */
+interface StoredBody {
+  readonly consumer: string;
+  readonly messageId: string;
+  readonly topic: string;
+  readonly version: number | null;
+  readonly key: string | null;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: Uint8Array;
+}
+
+/** A message's payload, before its upgrade. */
+export interface DecodedPayload {
+  readonly payload: unknown;
+  readonly version: number;
 }
 
 /** Options of {@linkcode ListedConsumer.keepRetrying}. */
@@ -49,6 +68,11 @@ export class ConsumerList {
   add(consumer: ListedConsumer): void {
     this.#byName.set(consumer.name, consumer);
     this.#notify();
+  }
+
+  /** The consumer with this name, if it is listed. */
+  get(name: string): ListedConsumer | undefined {
+    return this.#byName.get(name);
   }
 
   /** The consumers' declarations of a topic's event. */

@@ -5,7 +5,6 @@
 import type { AppSetup, OutboxSetup } from "../../core.ts";
 import { REDACTED } from "../../declaration/redact.ts";
 import { markForeignNumbers, parsePayload } from "../../declaration/stored_payload.ts";
-import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
 import { identifierMaskOf, type Mask, valuesIn } from "../../retry/private_values.ts";
 import { deliveryQueries, type ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
@@ -23,7 +22,7 @@ import {
 } from "../shared/references.ts";
 import { ALL_ROWS } from "../summaries/samples.ts";
 import { PrivateEvents } from "./private_events.ts";
-import { messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
+import { decodedPayloadOf, messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
 import type { Registry } from "../../declaration/registry.ts";
 
@@ -164,10 +163,10 @@ export async function maskMessageKey(
   readContent?: () => Promise<Pick<KeptMessage, "body" | "headers"> | null | undefined>,
   privateEvents: PrivateEvents = new PrivateEvents(core),
 ): Promise<string | null> {
-  if (message.key === null || !await privateEvents.includesTopic(message.topic)) return message.key;
+  if (message.key === null || !await privateEvents.includesMessage(message)) return message.key;
   const content = await readContent?.();
   const mask = content
-    ? maskOfMessage(core, { ...message, ...content }, await privateEvents.hasUnknownFields(message.topic))
+    ? maskOfMessage(core, { ...message, ...content }, await privateEvents.hasUnknownFields(message))
     : () => REDACTED;
   return maskField(mask, message.key, "key", messageReference(message));
 }
@@ -198,11 +197,8 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
 }
 
 function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
-  const { topic, messageId: id, key, headers, body } = message;
-  const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
-  return isUnreadable(envelope)
-    ? HIDE_ALL
-    : maskOfPayload(envelope.payload, messagePayload(core, message, hasUnknownFields));
+  const decoded = decodedPayloadOf(core, message);
+  return decoded ? maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields)) : HIDE_ALL;
 }
 
 /** Hides each value that a payload holds more often than it shows. A withheld payload shows none. */

@@ -1,12 +1,14 @@
 // Tells which events have private fields. For an event that is not declared here, other processes have recorded that.
 import type { OutboxSetup } from "../../core.ts";
-import type { AnyEventDefinition } from "../../declaration/event.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
+import type { InboxMessage } from "../../storage/contract/inbox.ts";
 import { ERASED_SUFFIX } from "../../storage/contract/erased.ts";
 import { isRecorded, type PrivateEvent, privateEventsIn } from "../../announcing/declarations.ts";
 import { eventsOfTopic } from "./shown_payload.ts";
 import { applicationQueries } from "../../storage/sql/queries/applications.ts";
+
+type Message = Pick<InboxMessage, "consumer" | "topic">;
 
 /** Answers for one operation, and reads the stored declarations at most once. */
 export class PrivateEvents {
@@ -30,19 +32,20 @@ export class PrivateEvents {
     return !isRecorded(name, await this.#declarations());
   }
 
-  /** Whether the messages of a topic have private fields. */
-  async includesTopic(topic: string): Promise<boolean> {
-    return this.#declaredFor(topic).length > 0 || await this.hasUnknownFields(topic);
+  /** Whether a message may have private fields. */
+  async includesMessage(message: Message): Promise<boolean> {
+    return this.#pathsOf(message.topic).length > 0 || await this.hasUnknownFields(message);
   }
 
   /**
-   * Whether a process has recorded private fields for a topic that no declaration here has. A consumer may declare
-   * them although the publisher does not, or the other way round.
+   * Whether another process has recorded private fields for a message's topic that cannot be found from here. As for an
+   * event, a declaration here has the last word, if it is that of the message's own consumer.
    */
-  async hasUnknownFields(topic: string): Promise<boolean> {
-    const declared = this.#declaredFor(topic);
-    return privateEventsIn(await this.#declarations()).some(({ name, topics }) =>
-      (name === topic || topics.includes(topic)) && !declared.some((event) => event.name === name)
+  async hasUnknownFields({ consumer, topic }: Message): Promise<boolean> {
+    if (this.#core.consumers.get(consumer)?.events.has(topic)) return false;
+    const known = this.#pathsOf(topic);
+    return privateEventsIn(await this.#declarations()).some(({ name, topics, paths, hasDecoder }) =>
+      (name === topic || topics.includes(topic)) && (hasDecoder || !paths.every((path) => known.includes(path)))
     );
   }
 
@@ -59,8 +62,8 @@ export class PrivateEvents {
     return !this.#core.registry.receivers.has(receiverKey) || await this.mayReach(receiverKey);
   }
 
-  #declaredFor(topic: string): AnyEventDefinition[] {
-    return eventsOfTopic(this.#core, topic).filter((event) => event.private.length > 0);
+  #pathsOf(topic: string): string[] {
+    return eventsOfTopic(this.#core, topic).flatMap((event) => event.private);
   }
 
   async #undeclared(): Promise<PrivateEvent[]> {

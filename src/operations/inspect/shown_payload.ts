@@ -1,6 +1,7 @@
 // What operators may see of payloads and message bodies: nothing, unless a declaration says which fields are private.
 import type { AppSetup, Core } from "../../core.ts";
 import { applyUpgrade } from "../../declaration/codec.ts";
+import type { DecodedPayload } from "../../declaration/consumer_list.ts";
 import { type AnyEventDefinition, publishedTopic } from "../../declaration/event.ts";
 import type { Json } from "../../declaration/json.ts";
 import { redact } from "../../declaration/redact.ts";
@@ -50,7 +51,7 @@ function redactedPayload(definition: AnyEventDefinition, version: number, read: 
  * @param hasUnknownFields from `PrivateEvents`
  */
 export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownFields?: boolean): ShownPayload {
-  const { topic, messageId: id, key, headers, body } = message;
+  const { topic, body } = message;
   const events = eventsOfTopic(core, topic);
   if (!events[0]) {
     return { withheld: `no event declared here has the topic "${topic}", so its private fields are unknown` };
@@ -61,8 +62,8 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
   const paths = events.flatMap((event) => event.private ?? []);
   // The sender chose the shape, so a private field may be at any depth.
   const anywhere: Pick<AnyEventDefinition, "private"> = { private: [...paths, ...paths.map((path) => `..${path}`)] };
-  const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
-  if (isUnreadable(envelope) || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
+  const envelope = decodedPayloadOf(core, message);
+  if (envelope === undefined || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
     if (paths.length === 0) return { value: new TextDecoder().decode(body) };
     return { withheld: "it has no readable JSON payload, so its private fields cannot be found" };
   }
@@ -77,6 +78,20 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
     version,
     () => redact(anywhere as AnyEventDefinition, applyUpgrade(event, payload as Json, version)),
   );
+}
+
+/** A stored message's payload as its handler gets it, before any upgrade. Undefined if it is unreadable. */
+export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
+  const { consumer, topic, messageId: id, key, headers, body } = message;
+  const decodeStored = core.consumers.get(consumer)?.decodeStored;
+  try {
+    // A consumer's `decode` may rename a private field.
+    if (decodeStored) return decodeStored(message);
+  } catch {
+    return undefined;
+  }
+  const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
+  return isUnreadable(envelope) ? undefined : envelope;
 }
 
 /** The events that the outbox's consumers read from a topic, and its own with that name or published topic. */

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
+  consumer,
   event,
+  handle,
   type Outbox,
   PermanentFailure,
+  receiveMessage,
   receiver,
   replayMessages,
   retryParked,
@@ -129,6 +132,29 @@ export function owedMessageTests(backend: Backend): void {
         assert.equal(/Payload Withheld/.test(await client.read("message&id=a2")), outbox !== shop.outbox);
         const sameKey = await linkOn(client, "message&id=a2", /^user-\[private]#key:/);
         assert.deepEqual(await idsOn(client, sameKey), ["a3", "a2", "a1"]);
+      }
+    });
+
+    it("withholds a payload whose consumer has other private fields, or decodes it itself", async () => {
+      await using shop = await openShop(backend, []);
+      const Paid = event<{ card: string }>("order.paid", { private: ["card"] });
+      const Signed = event<{ card: string; name: string }>("order.signed", { private: ["card", "name"] });
+      const fail = () => Promise.reject(DOWN);
+      const renames = consumer("renames", {
+        outbox: shop.outbox,
+        handlers: { "order.paid": handle(Paid, fail) },
+        decode: ({ body }) => ({ payload: { card: JSON.parse(new TextDecoder().decode(body)).payload.name } }),
+      });
+      const hides = consumer("hides", { outbox: shop.outbox, handlers: { "order.signed": handle(Signed, fail) } });
+      const events = [Paid, event("order.signed", { private: ["card"] })];
+      await using publisher = testOutbox({ storage: shop.outbox.storage, receivers: [], events });
+      for (const [one, topic] of [[renames, "order.paid"], [hides, "order.signed"]] as const) {
+        const body = new TextEncoder().encode(JSON.stringify({ event_id: topic, payload: { name: "secret" } }));
+        await receiveMessage(one, { topic, id: topic, key: "user-secret", headers: {}, body });
+        assert.match(await shop.read(`message&id=${topic}`), /user-\[private].* Payload .*\[private]/);
+        for (const outbox of [shop.outbox, publisher]) {
+          assert.doesNotMatch(JSON.stringify(await showMessage(outbox, topic, { payload: true })), /secret/, topic);
+        }
       }
     });
   });
