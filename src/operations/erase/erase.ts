@@ -1,8 +1,12 @@
-import { coreOf, type Outbox } from "../../core.ts";
+import { type Core, coreOf, type Outbox } from "../../core.ts";
+import { isActive } from "../../delivery/pauses/periods.ts";
+import { hasSqlState } from "../../storage/connection/errors.ts";
+import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
 import type { Progress } from "../../util/progress.ts";
 import { isEventId } from "../../util/uuid.ts";
 import { requireFlag } from "../../util/validation.ts";
 import { ErasureRun } from "./erasure_run.ts";
+import { pruneQueries } from "../prune/queries.ts";
 import { requireCanChange, requireEventIds, requireValidOptions } from "../shared/filters.ts";
 import { scopeOf } from "../shared/preview.ts";
 import { unmask } from "../shared/references.ts";
@@ -35,6 +39,7 @@ export interface EraseOptions {
 }
 
 const OPERATION = "erase";
+const INSUFFICIENT_PRIVILEGE = "42501";
 const SELECTORS = ["eventIds", "key", "actor"] as const;
 
 /**
@@ -100,6 +105,7 @@ export async function eraseWithReceipt(
   const messageIds = messages.map(([, id]) => id).filter(isEventId);
   await run.eraseEvents([...found, ...begun, ...await run.effectsOf(messageIds)]);
   if (key !== undefined) await run.eraseKey(key);
+  if (subject && !options.dryRun) await deleteEndedPauses(core, subject);
   const causedEventIds = run.remainingEffects();
   // With a receipt, a cause stays unfinished until maintenance has erased the effects that the preview lacked.
   if (includeCaused && receipt !== undefined) run.totals.running += causedEventIds.length;
@@ -155,6 +161,18 @@ export async function findLeftovers(
   const running = Math.max(unfinished.size, skipped);
   const { remaining, hasOtherPauses } = await findRemainders(core, subject, { covered, running });
   return { remaining, causedEventIds, unreachable: unreachable(subject, causedEventIds.length, hasOtherPauses) };
+}
+
+/** Does now what the next prune would, if a target that holds the subject has been resumed. */
+async function deleteEndedPauses({ storage, clock }: Core, { term }: Subject): Promise<void> {
+  const { records, nowMs } = await storage.queries(pauseQueries).read(clock.now());
+  if (!records.some((record) => !isActive(record, nowMs) && term.isIn(record.target?.name))) return;
+  try {
+    for (let deleted = 1; deleted > 0;) deleted = await storage.queries(pruneQueries).pruneTargets(clock.now());
+  } catch (error) {
+    // A role may lack these privileges for good. The pause is then reported as remaining.
+    if (!hasSqlState(error, INSUFFICIENT_PRIVILEGE)) throw error;
+  }
 }
 
 function subjectOf({ key, actor }: EraseOptions): Subject | undefined {

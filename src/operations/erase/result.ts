@@ -25,7 +25,7 @@ export interface Erased {
      *   errors and all other columns. They may be other people's events, so look at them before you erase them.
      * - `messages`: other stored messages and ranks that hold it.
      * - `messageIds`: ids that hold it. They are kept until the inbox is pruned.
-     * - `pausedTargets`: targets whose name holds it. Resume them, and a prune deletes their names.
+     * - `pausedTargets`: targets whose name holds it. Resume them, and erase again.
      * - `pauses`: ended pauses of such targets, and pauses whose reason or actor holds it.
      * - `heartbeats`: relays that report such a target as suspended or waiting.
      */

@@ -189,9 +189,9 @@ export const eraseRemainingCases: Cases = {
     const { targets } = (await erase(outbox, { key: KEY })).remaining[0]!;
     assert.deepEqual(targets.map(({ target }) => target.includes(KEY)), [false]);
     await resume(outbox, targets[0]!);
-    assert.deepEqual(await left(), { pauses: 2 });
+    assert.deepEqual(countsOf(await erase(outbox, { key: KEY, dryRun: true })), { pauses: 2 });
+    assert.deepEqual(await left(), { pauses: 1 });
     await pause(outbox, { receiver: "hooks" }, { reason: "maintenance" });
-    await pruneEvents(outbox, { now: later({ hours: 24 }) });
     assert.deepEqual(await left(), {});
   },
 
