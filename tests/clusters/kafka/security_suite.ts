@@ -28,6 +28,7 @@ const FORBIDDEN = [200, {
   warnings: ['consumer "reader" cannot receive from its broker: wrong setup or permissions'],
 }];
 const WRONG_PASSWORD = `wrong-${SECRET}`;
+const SETTINGS_UNREAD = /cannot check that topics have cleanup\.policy=delete/;
 /** The clients have different words for Kafka's two errors. */
 const TOPIC_REFUSED = /topic.authorization.failed|not authorized to access topic|may not read the topic/i;
 const GROUP_REFUSED = /group.authorization.failed|not authorized to access group|may not use the group/i;
@@ -120,6 +121,7 @@ function publisherAclTests(client: KafkaClient, cluster: () => Promise<Kraft>): 
     const scene = await openScene(client, await cluster());
     await grant(scene.cluster, scene.rights.write, scene.rights.read, scene.rights.group);
     await assertWorks(scene);
+    assert.match(scene.logs.problems().join(), SETTINGS_UNREAD);
   });
 
   for (const mayDescribe of [false, true]) {
@@ -207,7 +209,8 @@ async function assertWorks({ cluster, logs, topic, rights, broker, subscription 
     return offsets!.partitions.some(({ offset }) => offset === "1");
   });
   assert.deepEqual((await untilSettled(logs, shop)).map(({ status }) => status), ["succeeded"]);
-  assert.doesNotMatch(reader.errors.join() + logs.problems().join(), /credentials|permissions|authoriz/i);
+  const problems = logs.problems().filter((line) => !SETTINGS_UNREAD.test(line));
+  assert.doesNotMatch(reader.errors.join() + problems.join(), /credentials|permissions|authoriz/i);
   assertNoPassword(reader.errors, logs);
 }
 
