@@ -9,14 +9,22 @@ import type { SearchTerm } from "./search_term.ts";
 
 /** Few, because a row may take a megabyte. */
 const PAGE_ROWS = 100;
+/** The most rows that one statement examines, so that the size of a table cannot make it time out. */
+export const WINDOW_ROWS = 10_000;
+
+/** The ids between two bounds, which are not included. */
+interface IdRange {
+  readonly above?: string | undefined;
+  readonly below?: string | undefined;
+}
 
 /** `name` identifies something, `text` and `json` may quote it, and `bytes` is a message's body. */
 type ColumnType = "name" | "text" | "json" | "bytes";
 
 /** A table to search. */
 interface SearchedTable<Name extends string, Owner> {
-  /** The text after `from`, with a `where` clause. `after` is the `id` of the previous page's last row. */
-  readonly source: (after: string | undefined) => Sql;
+  /** The text after `from`, with a `where` clause that keeps the rows whose `id` is in the range. */
+  readonly source: (range: IdRange) => Sql;
   readonly alias: string;
   /** False for a table of short rows that has no column `id`. Default: true. */
   readonly isPaged?: boolean;
@@ -68,27 +76,45 @@ export function searchQueries(runner: Runner) {
       ...Object.fromEntries(searched.map(([name, type]) => [`stored_${name}`, valueOf(`${alias}.${name}`, type)])),
     };
     const page = isPaged ? sql`order by ${id} limit ${PAGE_ROWS}` : raw("");
-    let after: string | undefined;
-    do {
-      signal?.throwIfAborted();
-      const rows = await reader.rows<Record<string, unknown>>({
-        sql: (list) => sql`select ${list} from ${source(after)} and (${isCandidate}) ${page}`,
-        columns: selected,
+    for await (let { above, below } of isPaged ? windowsOf(source, id) : [{}] as IdRange[]) {
+      do {
+        signal?.throwIfAborted();
+        const rows = await reader.rows<Record<string, unknown>>({
+          sql: (list) => sql`select ${list} from ${source({ above, below })} and (${isCandidate}) ${page}`,
+          columns: selected,
+        });
+        for (const row of rows) {
+          const held = searched.map(([name]) => [name, row[`stored_${name}`] as string | null] as const)
+            .filter(([, value]) => term.isIn(value));
+          if (held.length > 0) yield { ...row, values: Object.fromEntries(held) } as Holder<Name, Owner>;
+        }
+        above = isPaged && rows.length === PAGE_ROWS ? rows.at(-1)!.rowId as string : undefined;
+      } while (above !== undefined);
+    }
+  }
+
+  /** Splits a table into ranges of `WINDOW_ROWS` rows. The last has no upper bound. */
+  async function* windowsOf(source: (range: IdRange) => Sql, id: Sql): AsyncGenerator<IdRange, void> {
+    for (let above: string | undefined;;) {
+      const [last, beyond] = await reader.rows({
+        sql: (list) =>
+          sql`select ${list} from ${source({ above })} order by ${id} limit 2 offset ${db.opaque(WINDOW_ROWS - 1)}`,
+        columns: { rowId: text(id) },
       });
-      for (const row of rows) {
-        const held = searched.map(([name]) => [name, row[`stored_${name}`] as string | null] as const)
-          .filter(([, value]) => term.isIn(value));
-        if (held.length > 0) yield { ...row, values: Object.fromEntries(held) } as Holder<Name, Owner>;
-      }
-      after = isPaged && rows.length === PAGE_ROWS ? rows.at(-1)!.rowId as string : undefined;
-    } while (after !== undefined);
+      yield { above, below: beyond?.rowId };
+      if (beyond === undefined) return;
+      above = last!.rowId;
+    }
   }
 
   /** A table that is paged by its integer `id`. */
   function byRowId(rows: Sql, alias: string): Pick<SearchedTable<never, unknown>, "source" | "alias"> {
     return {
       alias,
-      source: (after) => sql`${rows} and ${when(after, (id) => sql`${raw(alias)}.id > ${db.rowId(id)}`)}`,
+      source: ({ above, below }) =>
+        sql`${rows}
+          and ${when(above, (id) => sql`${raw(alias)}.id > ${db.rowId(id)}`)}
+          and ${when(below, (id) => sql`${raw(alias)}.id < ${db.rowId(id)}`)}`,
     };
   }
 
@@ -100,7 +126,8 @@ export function searchQueries(runner: Runner) {
     events: (term: SearchTerm, signal?: AbortSignal) =>
       search(
         {
-          source: (above = ALL_EVENTS.above) => db.events({ ...ALL_EVENTS, above }),
+          source: ({ above = ALL_EVENTS.above, below = ALL_EVENTS.below }) =>
+            db.events({ ...ALL_EVENTS, above, below }),
           alias: "event",
           owner: { eventId: text("event.id") },
           columns: {

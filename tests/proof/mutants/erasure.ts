@@ -89,6 +89,12 @@ export const erasureMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/operations/erase/search_queries.ts", SQLITE, [
     ["an erasure's search reads every page", "rows.length === PAGE_ROWS", "false", "behind pages of longer keys"],
+    [
+      "an erasure's search skips no row between windows",
+      "above = last!.rowId",
+      "above = beyond.rowId",
+      "on both sides",
+    ],
   ]),
   ...mutantsOf("src/operations/prune/cleanup_plan.ts", SQLITE, [
     [

@@ -18,6 +18,7 @@ import {
 } from "../../../../mod.ts";
 import { eraseWithReceipt, findLeftovers } from "../../../../src/operations/erase/erase.ts";
 import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
+import { WINDOW_ROWS } from "../../../../src/operations/erase/search_queries.ts";
 import { Preview } from "../../../../src/operations/shared/preview.ts";
 import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
 import { billing } from "../../consuming/given.ts";
@@ -101,6 +102,14 @@ export const eraseRemainingCases: Cases = {
     await given.fire(outbox, ...upTo(210).map((n) => Noted({ key: `${KEY}${n}`, to: `super${KEY}`, text: "USER-4" })));
     const holder = await note(outbox, { key: "a", to: KEY });
     assert.deepEqual(idsOf(await erase(outbox, { key: KEY })), { target: [holder] });
+  },
+
+  "finds the holders on both sides of the end of a statement's window": async (given) => {
+    const outbox = given.outbox([receiver(Noted, "hooks", () => {}, { targets: ({ key }) => [`user-${key}`] })]);
+    await given.fire(outbox, ...upTo(WINDOW_ROWS - 1).map(() => Noted({ key: "7" })));
+    const holders = await Array.fromAsync(upTo(3), () => note(outbox, { key: "4", text: "user-5" }));
+    assert.deepEqual(idsOf(await erase(outbox, { key: "user-4" })), { target: holders });
+    assert.deepEqual(idsOf(await erase(outbox, { key: "user-5" })), { text: holders });
   },
 
   "finds a key in any script, and with characters that JSON or a pattern would escape": async (given) => {
