@@ -95,7 +95,8 @@ export function searchQueries(runner: Runner) {
 
   /** Splits a table into ranges of `WINDOW_ROWS` rows. The last has no upper bound. */
   async function* windowsOf(source: (range: IdRange) => Sql, id: Sql): AsyncGenerator<IdRange, void> {
-    for (let above: string | undefined;;) {
+    let above: string | undefined;
+    while (true) {
       const [last, beyond] = await reader.rows({
         sql: (list) =>
           sql`select ${list} from ${source({ above })} order by ${id} limit 2 offset ${db.opaque(WINDOW_ROWS - 1)}`,
