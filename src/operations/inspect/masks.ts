@@ -22,7 +22,13 @@ import {
 } from "../shared/references.ts";
 import { ALL_ROWS } from "../summaries/samples.ts";
 import { PrivateEvents } from "./private_events.ts";
-import { decodedPayloadOf, messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
+import {
+  decodedPayloadOf,
+  decodesForeignFields,
+  messagePayload,
+  payloadOf,
+  type ShownPayload,
+} from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
 import type { Registry } from "../../declaration/registry.ts";
 
@@ -197,6 +203,8 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
 }
 
 function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
+  // The key may hold a private value that the consumer's `decode` has dropped.
+  if (decodesForeignFields(core, message)) return HIDE_ALL;
   const decoded = decodedPayloadOf(core, message);
   return decoded ? maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields)) : HIDE_ALL;
 }

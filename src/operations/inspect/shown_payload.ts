@@ -59,6 +59,9 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
   if (hasUnknownFields) {
     return { withheld: `another process has declared private fields for the topic "${topic}" that are unknown here` };
   }
+  if (decodesForeignFields(core, message)) {
+    return { withheld: "its consumer's decode may have moved private fields that the consumer does not declare" };
+  }
   const paths = events.flatMap((event) => event.private ?? []);
   // The sender chose the shape, so a private field may be at any depth.
   const anywhere: Pick<AnyEventDefinition, "private"> = { private: [...paths, ...paths.map((path) => `..${path}`)] };
@@ -92,6 +95,14 @@ export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedP
   }
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   return isUnreadable(envelope) ? undefined : envelope;
+}
+
+/** Whether a message's consumer has its own `decode`, and lacks a private path that another event of the topic has. */
+export function decodesForeignFields(core: AppSetup, { consumer, topic }: KeptMessage): boolean {
+  const listed = core.consumers.get(consumer);
+  if (listed?.decodeStored === undefined) return false;
+  const own = listed.events.get(topic)?.private ?? [];
+  return eventsOfTopic(core, topic).some((event) => event.private.some((path) => !own.includes(path)));
 }
 
 /** The events that the outbox's consumers read from a topic, and its own with that name or published topic. */
