@@ -14,6 +14,7 @@ import { MESSAGE_SELECTORS, messageSelectionOf } from "../actions/messages.ts";
 import { type FilterField, PERIOD_FILTERS, withFilters } from "../filters.ts";
 import { choiceOf, currentUrl, type Fields, type PageContext } from "../request.ts";
 import {
+  actionButton,
   badge,
   card,
   code,
@@ -56,13 +57,14 @@ const COLUMNS = {
 
 /** The messages that consumers have not processed, and the keys that they block. */
 export async function messagesPage(context: PageContext): Promise<Page> {
-  const { consumer, after } = context.fields;
+  const { consumer, key, after } = context.fields;
   // A search by error may read many rows, so it must not repeat by itself.
   const isLive = after === undefined && !searchesErrors(context.fields);
   return {
     title: consumer === undefined ? "Messages" : `Messages of ${consumer}`,
     section: "failures",
     subtitle: "Messages that consumers have not processed: dead ones and then the others, each newest first.",
+    actions: key !== undefined && actionButton(context, "Erase personal data", "erase", { key }),
     ...isLive && { kind: "live" },
     ...await withFilters(context, "messages", FILTERS, () => results(context)),
   };

@@ -1,8 +1,8 @@
 import type { OutboxSetup } from "../../core.ts";
-import { requireCallable, requireFlag, requireName, show } from "../../util/validation.ts";
+import { requireCallable, requireFlag, show } from "../../util/validation.ts";
 import { rejectSelfDeadlock } from "../../firing/ambient.ts";
 import type { Instant, InstantLike } from "../../util/instant.ts";
-import { storedName } from "../../messaging/names.ts";
+import { isName, storedName } from "../../messaging/names.ts";
 import { DEAD_REASONS, type DeadReason } from "../../storage/contract/inbox.ts";
 import type { MessageFilter } from "./queries.ts";
 import type { Progress } from "../../util/progress.ts";
@@ -170,7 +170,10 @@ export async function filterOf(
   requireFingerprint(options.fingerprint, what);
   const [since, until] = (["since", "until"] as const).map((name) => boundOf(options[name], name));
   const { key } = await unmask(core, { key: options.key }, what);
-  if (key !== undefined) requireName(storedName(key) ?? key, what, "key");
+  // A sender chooses the key, so it may be any text that the inbox can store.
+  if (key !== undefined && !isName(key)) {
+    throw new TypeError(`Cannot ${what}: key must be a non-empty string, without NUL or a lone surrogate`);
+  }
   return { consumers, messageIds, reasons, key: storedName(key), topic, since, until };
 }
 

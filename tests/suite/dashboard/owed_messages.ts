@@ -20,7 +20,8 @@ import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
 import { type Backend, openBackend } from "./backends.ts";
 import { beginOutside, crmOf, EMAIL, rowOf } from "./consumer_fixture.ts";
-import { clientOf, openForm, openShop } from "./fixture.ts";
+import { clientOf, openForm, openShop, Placed } from "./fixture.ts";
+import { Visitor } from "./visitor.ts";
 
 const DOWN = new Error("the CRM is down");
 const REFUSED = new PermanentFailure("refused");
@@ -157,9 +158,35 @@ export function owedMessageTests(backend: Backend): void {
         }
       }
     });
+
+    it("withholds a payload whose consumer's decode may have moved or dropped a publisher's private field", async () => {
+      await using shop = await openShop(backend, []);
+      const Copied = event<{ reference?: string }>("order.copied");
+      const body = new TextEncoder().encode(JSON.stringify({ payload: { card: "secret" } }));
+      for (const [name, payload] of Object.entries({ renames: { reference: "secret" }, drops: {} })) {
+        const handlers = { [Placed.name]: handle(Copied, () => Promise.reject(DOWN)) };
+        const one = consumer(name, { outbox: shop.outbox, handlers, decode: () => ({ payload }) });
+        await receiveMessage(one, { topic: Placed.name, id: name, key: "user-secret", headers: {}, body });
+        const page = await shop.read(`message&id=${name}`);
+        assert.match(page, /Parked .* Key \[private].* Payload Withheld: .*decode/, name);
+        assert.doesNotMatch(page, /secret/, name);
+      }
+    });
   });
 
   describe(`the list of messages on ${backend}`, () => {
+    for (
+      const [kind, key] of [["in plain text", "ann"], ["as it is masked", EMAIL], ["with a tab", "ann\t17"]] as const
+    ) {
+      it(`is found by a search for a key ${kind}, and offers to erase it`, async () => {
+        await using shop = await openBlockedShop(backend, key);
+        const visitor = new Visitor(shop.outbox);
+        const shownKey = (await showMessage(shop.outbox, "a1"))[0]!.key!;
+        assert.match(await visitor.open(`search&q=${encodeURIComponent(shownKey)}`), /Parked 1 Waiting 2/);
+        assert.match(await visitor.follow("Erase personal data"), /Erase 3 records\?/);
+      });
+    }
+
     it("is reached from the overview, Failures and search, and agrees with their counts", async () => {
       await using shop = await openBlockedShop(backend);
       shop.errors.set("d1", REFUSED);
