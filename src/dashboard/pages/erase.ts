@@ -55,10 +55,14 @@ export function previewUrl({ fields: { key, actor, event }, seal }: PageContext)
 export function erasureDetails(context: PageContext, preview: ErasurePreview): Content {
   const { others, remaining, causedEventIds, unreachable } = preview;
   const { key, actor } = context.fields;
-  const items = remaining.map((one) => remainderItem(one, one.kind !== "running" && offerFor(context, one)));
+  // The other offers must follow the erasure. Resuming a target now would send the very data that is to be erased.
+  const items = remaining.map((one) => remainderItem(one, one.eventIds.length > 0 && offerFor(context, one)));
   const isMasked = referenceIn(key ?? actor) && remaining.some(({ eventIds }) => eventIds.length > 0);
   return [
-    others && section("To be erased", item(others.description, eventLinks(others.eventIds))),
+    others && section("To be erased", [
+      item(others.description, eventLinks(others.eventIds)),
+      note("These may be other people's events, and each is erased as a whole. Look at them before you confirm."),
+    ]),
     items.length > 0 && section("Would still be stored", [
       isMasked && note("Erase these first, because a masked value cannot be looked up once its event is erased."),
       items,

@@ -51,7 +51,7 @@ const KINDS: Readonly<Record<RemainderKind, readonly [noun: string, rest: string
   ],
   pausedTargets: [
     "paused target",
-    "whose name holds the erased value. Resume it, and the next erasure or prune deletes its name.",
+    "whose name holds the erased value. After the erasure, resume it. The next erasure or prune then deletes its name.",
   ],
   pauses: [
     "other pause",

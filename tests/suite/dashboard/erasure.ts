@@ -38,9 +38,20 @@ export function erasureTests(backend: Backend): void {
       await visitor.follow("Erase again");
       assert.match(await visitor.submit(), /Erased 2 records\. More is still stored\. Still stored 1 other event/);
       assert.match(await visitor.follow("Erase these"), /Erase 2 records\? .* To be erased 1 other event whose/);
+      assert.match(visitor.text, /may be other people/);
       assert.match(await visitor.submit(), /incomplete .* Still stored 1 paused target/);
       assert.deepEqual(await keysOf(shop.outbox), [null, null, "order-8", null]);
       assert.deepEqual(visitor.history.filter((url) => url.includes(KEY)), []);
+    });
+
+    it("offers to resume a target only once its held deliveries are erased", async () => {
+      await using shop = await openShop(backend, [hooks]);
+      await pause(shop.outbox, { receiver: "hooks", target: KEY });
+      await place(shop.outbox, KEY);
+      const visitor = await preview(shop.outbox);
+      assert.match(visitor.text, /1 paused target .* After the erasure, resume it/);
+      assert.doesNotMatch(visitor.text, /Resume in hooks/);
+      assert.match(await visitor.submit(), /1 paused target .* Resume in hooks/);
     });
 
     it("reports a running attempt until its rows are erased", async () => {
