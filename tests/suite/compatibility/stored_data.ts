@@ -328,19 +328,20 @@ export function describeStoredData(release: Release, backend: Backend): void {
         const [last] = (await listEvents(outbox, { name: "parcel.sent" })).events;
         const now = new Date(last!.occurredAt.getTime() + 60_000);
         const gaps = async () =>
-          (await findingsOf(outbox, "R005", now)).map((text) => ({
-            receiver: /--receiver ([\w.]+)/.exec(text)?.[1],
-            count: Number(/\d+/.exec(text)),
-            mayRepeat: text.includes("--allow-repeats"),
+          (await checkOutbox(outbox, { now })).filter(({ id }) => id === "R005").map(({ level, what, hint }) => ({
+            receiver: /--receiver ([\w.]+)/.exec(hint)?.[1],
+            count: Number(/\d+/.exec(what)),
+            level,
+            mayRepeat: hint.includes("--allow-repeats"),
           }));
         // "controlled.customs" lacks deliveries too, but its backfill is recorded.
         const expected = [
-          // One worker deletes its successes, and only the saved search still shows this gap.
-          { receiver: "controlled.archive", count: 1, mayRepeat: true },
-          // It has targets, so only the old process's route shows that the second event was missed.
-          { receiver: "controlled.notify", count: 2, mayRepeat: false },
           // The event from before its listing does not count.
-          { receiver: "controlled.track", count: 2, mayRepeat: false },
+          { receiver: "controlled.track", count: 2, level: "warning", mayRepeat: false },
+          // One worker deletes its successes, and only the saved search still shows this gap.
+          { receiver: "controlled.archive", count: 1, level: "info", mayRepeat: true },
+          // It has targets, so only the old process's route shows that the second event was missed.
+          { receiver: "controlled.notify", count: 2, level: "info", mayRepeat: false },
         ];
         assert.deepEqual(await gaps(), expected);
 
