@@ -150,7 +150,15 @@ function loadBunFiles(): void {
   const added = Object.keys(variables).filter((name) => process.env[name] === undefined);
   // Take the database from the files only if none is in use yet. The current one may hold owed deliveries, and the
   // files may be a developer's.
-  const setsDatabase = added.includes("DATABASE_URL") && !POSTGRES_ADDRESS.some(readVariable);
+  const setsDatabase = added.includes("DATABASE_URL");
+  const address = POSTGRES_ADDRESS.find(readVariable);
+  if (setsDatabase && address !== undefined) {
+    const path = fileNamingDatabase() ?? ".env";
+    throw new UsageError(
+      `Cannot choose a database: ${address} is set, and ${path} sets DATABASE_URL. To use that URL, pass ` +
+        `--env-file ${path}; otherwise remove it from the file`,
+    );
+  }
   const ignored = setsDatabase ? [] : added.filter((name) => SELECTS_DATABASE.test(name));
   const loaded = added.filter((name) => !ignored.includes(name));
   for (const name of loaded) process.env[name] = variables[name];

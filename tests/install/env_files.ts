@@ -64,8 +64,11 @@ export function readsEnvFiles(cwd: string): void {
     assert.doesNotMatch(stderr, /dev_|secret/);
   });
 
-  it("takes no URL from .env if the environment names a Postgres database", async () => {
-    assert.match((await migrate(`PGDATABASE=live ${BUN_RUN}`, SHOP)).stderr, /ignored DATABASE_URL in/);
+  it("does not choose between the URL in .env and a Postgres database that the environment names", async () => {
+    const { database, stderr } = await migrate(`PGDATABASE=live ${BUN_RUN}`, SHOP);
+    assert.equal(database, "");
+    assert.match(stderr, /Cannot choose a database: PGDATABASE is set, .* pass --env-file \.env;/);
+    assert.equal((await migrate(`PGDATABASE=live ${BUN_RUN} --env-file .env`, SHOP)).database, "shop.db");
   });
 
   it("skips variables that Deno's permissions hide", async () => {
