@@ -133,6 +133,30 @@ describe(`postgres.js 4 features, Postgres ${version}`, () => {
     await sql.end();
   });
 
+  it("a commit that outlasts its query_timeout succeeds if the server has no synchronous standby", async () => {
+    await using schema = await given();
+    const notes = schema.table("notes");
+    // The timeout applies to the commit alone, so that a slow machine cannot make another statement time out.
+    const limitTo = (seconds: number) => void Object.assign(sql.options, { query_timeout: seconds });
+    const sql = postgres(url, { max: 1, onnotice: () => limitTo(0) });
+    await using _sql = { [Symbol.asyncDispose]: () => sql.end({ timeout: 1 }) };
+    await sql.unsafe(`
+      create function pg_temp.outlast() returns trigger language plpgsql as $$
+      begin
+        perform pg_sleep(3600);
+      exception when query_canceled then
+        raise notice 'cancelled';
+        return null;
+      end $$;
+      create constraint trigger outlast after insert on ${notes} initially deferred
+      for each row execute function pg_temp.outlast()`);
+    await backendOf(postgresStorage(sql)).transaction(async (tx) => {
+      await schema.note(tx.client, "late");
+      limitTo(2);
+    });
+    assert.deepEqual(await schema.notes(), ["late"]);
+  });
+
   it("its statement timeout on an unresponsive server counts as an outage", async () => {
     await using proxy = await tcpProxy(url);
     const sql = postgres(proxy.url, { max: 1, cancel_timeout: 0.5 });

@@ -61,7 +61,7 @@ export function adaptPostgresJs<Tx>(sql: PostgresJsClient<Tx>): Client<Tx> {
     run: (statement, parameters, prepare) =>
       prepare === false
         ? version.runUnpipelined(sql, statement, parameters)
-        : run(sql, statement, parameters, PREPARED).then(rejectIfLate(options)),
+        : run(sql, statement, parameters, PREPARED).then(rejectIfLate(sql, options)),
     transaction: (work) => begin(sql, work),
     listen: (channel, onNotification, listening, signal) => listen(sql, channel, onNotification, listening, signal),
     evict: (test) => version.evict(sql, test),

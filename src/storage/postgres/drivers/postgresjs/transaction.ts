@@ -3,7 +3,7 @@ import { NoAnswer } from "../../../connection/deadline.ts";
 import type { Begun, Joined, Parameter, Prepare, Row, Statement } from "../client.ts";
 import { codeOf, Uncommitted } from "../errors.ts";
 import { ConnectionState } from "./connection_state.ts";
-import { rejectIfLate } from "./query_timeout.ts";
+import { rejectIfLate, type ResultCheck } from "./query_timeout.ts";
 import { warnIfStandbysAccepted } from "./read_write_warning.ts";
 import { inheritOptions, PREPARED, run, UNPREPARED } from "./run.ts";
 import type { BeforeSend, ParsedOptions, PostgresJsClient, PostgresJsTransaction } from "./types.ts";
@@ -23,7 +23,7 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
   const driverState = new ConnectionState();
   const workState = new ConnectionState();
   /** Set when the work has ended, and the driver sends COMMIT. */
-  let checkCommit: (<T>(result: T) => T) | undefined;
+  let checkCommit: ResultCheck | undefined;
   const runWork = async (handle: Tx): Promise<R> => {
     const version = versionOf(handle);
     version.protectTransaction(handle as PostgresJsTransaction);
@@ -33,7 +33,7 @@ export async function begin<Tx, R>(sql: PostgresJsClient<Tx>, work: (tx: Begun<T
       workState.lost,
       work(new OpenTransaction(handle, workState, version.beforeSend)),
     ]);
-    checkCommit = rejectIfLate(sql.options as ParsedOptions);
+    checkCommit = rejectIfLate(sql, sql.options as ParsedOptions);
     return result;
   };
   try {

@@ -41,7 +41,8 @@ async function runUnpipelined(
   const connection = await sql.reserve();
   try {
     inheritTypedParameters(connection, sql);
-    return await run(connection, statement, parameters, UNPREPARED).then(rejectIfLate(sql.options as ParsedOptions));
+    const checkResult = rejectIfLate(connection, sql.options as ParsedOptions);
+    return await run(connection, statement, parameters, UNPREPARED).then(checkResult);
   } finally {
     connection.release();
   }
