@@ -78,7 +78,10 @@ export function clientOf<Tx extends LibsqlTransaction>(value: unknown): LibsqlCl
   );
 }
 
-/** A client reveals no version. In 0.18, a pool replaced three of the constructor's four parameters. */
+/**
+ * A client reveals no version, so this looks for the statement that causes the fault. A later release cannot be taken
+ * for an old one that way, and a minified old one is accepted.
+ */
 function isOldLocalClient({ constructor }: object): boolean {
-  return constructor?.name === "Sqlite3Client" && constructor.length === 4;
+  return String(constructor?.prototype?.transaction).includes("this.#db = null");
 }
