@@ -36,11 +36,8 @@ export async function findOtherUse(storage: Backend): Promise<string | undefined
     return `app "${profile.app}" has ${action} events there outside a test`;
   }
   if (declarations.some(({ kind }) => kind === CONSUMES)) return "a consumer has run there outside a test";
-  if (isForTests) return undefined;
-
-  const announcements = await storage.queries(applicationQueries).lastAnnouncements("background");
-  if (announcements.some(({ app }) => app === INTAKE_KEY)) return "events were fired there from SQL";
-  if (wasReset) return undefined;
+  // An application that fires from SQL has a relay, whose profile was looked for above.
+  if (isForTests || wasReset) return undefined;
 
   // A test's profile explains stored events, but not these. The test may have gone on after a refusal.
   if (
@@ -49,11 +46,13 @@ export async function findOtherUse(storage: Backend): Promise<string | undefined
   ) {
     return "they hold a consumer's messages";
   }
+  const announcements = await storage.queries(applicationQueries).lastAnnouncements("background");
+  if (announcements.some(({ app }) => app === INTAKE_KEY)) return "events were fired there from SQL";
   const isUnexplained = !declarations.some(isOfTest) && await storage.queries(testQueries).hasRows("events");
   return isUnexplained ? "they hold events that no test has fired" : undefined;
 }
 
-/** Records that tests have emptied the tables, so that the messages that they consume count as theirs. */
+/** Records that tests have emptied the tables, so that what they store from SQL or consume counts as theirs. */
 export async function recordTestUse({ storage, identity, clock }: OutboxSetup): Promise<void> {
   await storage.queries(applicationQueries).declare(identity.app, [{
     kind: RESET,

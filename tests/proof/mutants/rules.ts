@@ -207,13 +207,6 @@ export const ruleMutants: readonly Mutant[] = [
   ]),
   ...mutantsOf("src/testing/test_tables.ts", "tests/core/testing/reset_outbox.test.ts", [
     ["a live consumer's tables are not reset", "kind === CONSUMES", "false", "has only called"],
-    [
-      "an earlier reset does not vouch for events from SQL",
-      "if (isForTests) return",
-      "if (isForTests || wasReset) return",
-      "refuses events from SQL",
-      "tests/core/outbox/virtual_time.test.ts",
-    ],
   ]),
   ...mutantsOf("src/operations/missed/report.ts", "tests/core/outbox/virtual_time.test.ts", [
     ["a recent gap fails the check", "isRecent && !gap.listing.doubt", "false", "a gap fails the check"],

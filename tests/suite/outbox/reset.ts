@@ -107,14 +107,15 @@ export const resetCases: Cases = {
     await assert.rejects(resetOutbox(outbox), /a consumer's messages/);
   },
 
-  "refuses events from SQL although tests have reset the tables, unless the database is named for tests": async (
-    given,
-  ) => {
-    const outbox = outboxAt(given, "postgres://db/shop");
+  "accepts events from SQL after a reset, until an application delivers there": async (given) => {
+    const outbox = outboxAt(given, "postgres://db/test");
+    const fireFromSql = () => given.storage.announce({ app: INTAKE_KEY, release: "", receivers: [INTAKE_KEY] });
     await resetOutbox(outbox);
-    await given.storage.announce({ app: INTAKE_KEY, release: "", receivers: [INTAKE_KEY] });
-    await assert.rejects(resetOutbox(outbox), /events were fired there from SQL/);
-    await resetOutbox(outboxAt(given, "postgres://db/shop_test"));
+    await fireFromSql();
+    await resetOutbox(outbox);
+    await fireFromSql();
+    await declareAs(outbox, "delivers", "an application");
+    await assert.rejects(resetOutbox(outbox), /has delivered events there outside a test/);
   },
 
   "refuses tables on which another process runs a relay or consumer, unless it belongs to a test": async (given) => {
