@@ -151,14 +151,17 @@ async function moduleOf(app: string | undefined, name: string): Promise<AppModul
 }
 
 /** Opens the database in `DATABASE_URL`, if that is set. */
-async function openConfigured({ isOffline, beforeOpening }: AppRequest): Promise<OpenedStorage | undefined> {
+async function openConfigured(
+  { isOffline, beforeOpening }: AppRequest,
+  hasModule: boolean,
+): Promise<OpenedStorage | undefined> {
   const url = process.env.DATABASE_URL;
   if (!url) return undefined;
   if (beforeOpening) {
     await configureLogging(logLevel());
     await beforeOpening();
   }
-  return await openStorage(url, !isOffline);
+  return await openStorage(url, !isOffline, hasModule);
 }
 
 /** With a default database, a forgotten variable would run a healthy relay, or a migration, on an empty one. */
@@ -184,7 +187,7 @@ async function openFunction(
   request: AppRequest,
 ): Promise<App> {
   const { isOffline = false, isMigration = false } = request;
-  const configured = await openConfigured(request);
+  const configured = await openConfigured(request, true);
   const usesShopFile = configured === undefined && guard !== undefined && !isMigration;
   // Without a database, the function is still called: it may not use its argument, or only be asked for declarations.
   const opened = configured ?? await (usesShopFile ? openShopFile() : openPlaceholder(noDatabase));
@@ -268,7 +271,7 @@ function ownApp(outbox: Outbox, name: string): App {
 async function openTables(request: AppRequest): Promise<App> {
   const { receivers = [], isMigration } = request;
   const mayUseShopFile = (): boolean => !isMigration && hasShopFile() && fileNamingDatabase() === undefined;
-  const opened = await openConfigured(request) ?? (mayUseShopFile() ? await openShopFile() : undefined);
+  const opened = await openConfigured(request, false) ?? (mayUseShopFile() ? await openShopFile() : undefined);
   if (opened === undefined) throw noDatabase(", or name the module that exports your outbox, as ./outbox.ts");
   await configureLogging(logLevel());
   printNotice(`owed: no application named; on the tables of ${describeDatabase(opened)}`);

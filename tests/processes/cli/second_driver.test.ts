@@ -5,6 +5,7 @@ import { after, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Ended, relay } from "../../support/cli/command.ts";
 import { temporaryFile } from "../../support/databases.ts";
+import { NODE_FLAGS, runtimePath, startExecutable } from "../../support/processes.ts";
 
 // Inside the repository, so that the modules find their dependencies.
 const folder = mkdtempSync(fileURLToPath(new URL("../../.examples-", import.meta.url)));
@@ -52,4 +53,15 @@ describe("a module that exports a function, and opens the SQLite file itself", (
     const { stdout, stderr } = await migrate(BUILT_IN, "sqliteStorage(() => new DatabaseSync(path))");
     assert.match(stdout, /^Applied migration 1 /, stderr);
   });
+});
+
+it("a command without a module accepts a file whose descriptor it has inherited, as from flock", async () => {
+  await using file = temporaryFile();
+  writeFileSync(file.path, "");
+  const owed = [runtimePath("node"), ...NODE_FLAGS, fileURLToPath(new URL("../../../relay.ts", import.meta.url))];
+  await using command = startExecutable("sh", {
+    args: ["-c", 'exec "$@" 9< "$0"', file.path, ...owed, "migrate"],
+    env: { DATABASE_URL: file.url },
+  });
+  assert.equal((await command.exited).code, 0, command.stderr.join("\n"));
 });
