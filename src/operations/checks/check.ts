@@ -143,7 +143,7 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
     ...await unroutedFindings(storage, inspection, declarations),
     ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),
-    // These are only `info`, so the verdict need not wait for them.
+    // These can wait for the next check, so a lock on their tables must not hold up this one.
     ...wasLocked && await isInboxLocked(storage) ? [] : await messageFindings(core, inspection.now),
     ...wasLocked ? [] : await keptEventFindings(declarations, core, inspection),
     ...wasLocked ? [] : await missedEventFindings(core, declarations, inspection.now, signal),
