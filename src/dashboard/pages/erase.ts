@@ -1,5 +1,5 @@
 import { html } from "hono/html";
-import { findLeftovers, type Leftovers } from "../../operations/erase/erase.ts";
+import { findLeftovers, type Leftovers, OUTSIDE_THE_TABLES } from "../../operations/erase/erase.ts";
 import type { Remainder } from "../../operations/erase/remainders.ts";
 import { referenceIn } from "../../operations/shared/references.ts";
 import type { ErasurePreview } from "../actions/action.ts";
@@ -106,7 +106,7 @@ export async function erasedPage(context: PageContext): Promise<Page> {
           button("Enter it again", "erase"),
         )}
         ${causedEventIds.length > 0 && causedEvents(causedEventIds, eraseCaused)}
-        ${current && copies(current.unreachable)}
+        ${copies(current?.unreachable ?? OUTSIDE_THE_TABLES)}
         <div class="row">
           ${fields.event && button("Show the event", "event", { id: fields.event })}
           ${button("Go to the overview", "overview")}

@@ -38,6 +38,15 @@ export interface EraseOptions {
   readonly onProgress?: ((progress: Progress) => void) | undefined;
 }
 
+/** The places that no erasure reaches. */
+export const OUTSIDE_THE_TABLES: readonly string[] = [
+  "messages that brokers still hold or consumers are receiving, and other databases' inboxes",
+  "whatever receivers, consumers and task queues have stored or sent",
+  "logs, traces and error trackers",
+  "the query planner's statistics, which sample column values until they are refreshed",
+  "backups, replicas' archives, the write-ahead log, and free pages until the database reuses them",
+];
+
 const OPERATION = "erase";
 const INSUFFICIENT_PRIVILEGE = "42501";
 const SELECTORS = ["eventIds", "key", "actor"] as const;
@@ -209,10 +218,6 @@ function unreachable(subject: Subject | undefined, effects: number, hasOtherPaus
       : "other events' payloads, errors and text, which were not searched",
     ...hasOtherPauses ? ["the names of paused targets, until they are resumed and then pruned"] : [],
     ...subject?.by === "key" ? [] : ["consumers' ranks and messages from other producers, which are found only by key"],
-    "messages that brokers still hold or consumers are receiving, and other databases' inboxes",
-    "whatever receivers, consumers and task queues have stored or sent",
-    "logs, traces and error trackers",
-    "the query planner's statistics, which sample column values until they are refreshed",
-    "backups, replicas' archives, the write-ahead log, and free pages until the database reuses them",
+    ...OUTSIDE_THE_TABLES,
   ];
 }

@@ -119,7 +119,7 @@ export function erasureTests(backend: Backend): void {
       await join();
       assert.match(await visitor.submit(), /incomplete .* 1 matching event/);
       assert.doesNotMatch(await visitor.follow("Erase again"), /mail\.example/);
-      assert.match(await visitor.submit(), /Erased 2 records\. A search/);
+      assert.match(await visitor.submit(), /Erased 2 records\. A search .* Copies may remain in .* backups/);
       assert.deepEqual(await keysOf(shop.outbox), [null, null]);
     });
   });
