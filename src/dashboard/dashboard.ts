@@ -41,6 +41,9 @@ type App = Hono<{ Bindings: { server: unknown }; Variables: { viewer: Viewer; ch
  *
  * Given several outboxes, such as `{ eu, us }`, it has a switcher, and each URL names one in the parameter `outbox`.
  *
+ * A script may post an action without the field `preview`. It then changes up to `count` of the rows that match at that
+ * moment. Erasing always requires a preview.
+ *
  * @throws {TypeError} for an invalid option, or unless exactly one of `token` and `authorize` is given
  *
  * @example Mount it in a Hono application

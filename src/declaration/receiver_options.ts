@@ -126,6 +126,9 @@ export interface ReceiverOptions<Payload = any> {
    *
    * To skip an event, throw `NoLongerNeeded` instead of returning, which looks like an answer from the service.
    *
+   * `RetryAfter` uses an attempt and opens no circuit, because a handler may throw it to poll a healthy service. To end
+   * a poll, check `ctx.attempt` and throw `PermanentFailure`. An open circuit does not stop eager attempts.
+   *
    * Requires `giveUpAfter`, as in `{ circuitBreaker: true, giveUpAfter: { days: 2 } }`. Not with `site: "task"`.
    * `drainOutbox` ignores it. Default false.
    */

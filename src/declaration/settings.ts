@@ -22,6 +22,9 @@ export interface Settings {
    * Slots that a relay keeps free for receivers with nothing running, at most one for each, 0 to 1000. This many
    * receivers can hang without blocking the rest; 0 lets one receiver take every slot. Default: 3 or 5% of the
    * concurrency, whichever is more, but at most half of it.
+   *
+   * A relay also keeps a fifth of each receiver's slots free for its targets that have nothing running. 0 turns that
+   * off too.
    */
   readonly reservedSlots?: number;
   /** How long a claim lasts without renewal. It is renewed every third of this duration. Default 60 seconds. */
@@ -87,6 +90,9 @@ export interface Settings {
    * with a `RangeError`, an on-commit receiver is skipped, an eager delivery is left to the relay, and `deliverPending`
    * and `drainOutbox` end. After 10,000 steps without a due time, a relay makes the delivery dead. Default true. Set
    * false only for a longer chain that does end.
+   *
+   * A cycle that fires several events at each step can be stopped sooner. One that fires from a timer, passes through a
+   * broker or takes over an hour for those steps is not stopped.
    */
   readonly stopCycles?: boolean;
   /**

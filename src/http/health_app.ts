@@ -36,6 +36,9 @@ export type HealthApp = InstanceType<typeof import("hono")["Hono"]>;
  * but if the database or a broker was the cause, only once the timeout `patience` has passed without a restart. The app
  * owns no timer or socket.
  *
+ * `Bun.serve` closes a request after 10 silent seconds. `POST /deliver` turns that off if it gets Bun's server, so pass
+ * that on if you wrap the app, as in `app.fetch(request, server)`.
+ *
  * Given several outboxes, such as `{ eu, us }`, it answers for all of them under `outboxes`, or for one with
  * `?outbox=NAME`. `/readyz` then returns 200 while any is ready, since the process still serves that one.
  *

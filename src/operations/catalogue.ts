@@ -99,6 +99,9 @@ export interface CompareCataloguesOptions {
  *
  * It cannot see a change of meaning, custom checks or what an `upgrade` does.
  *
+ * It also misses transforms, `z.coerce`, `.catch()`, a regular expression's flags and the options of `z.url()`.
+ * Receivers are not compared.
+ *
  * @param before the earlier catalogue, or its parsed JSON
  * @param after the current catalogue, or its parsed JSON
  * @returns the breaking changes in the order of events, then what cannot be checked; empty when the check passes

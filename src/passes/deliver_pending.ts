@@ -69,6 +69,9 @@ export interface DeliverPendingOptions {
  * It does not wait for a failed delivery's backoff, so the retry is usually left to a later call. So is
  * the rest of a cycle of receivers, after 1,000 steps.
  *
+ * In a transaction, delivering to a receiver with `globalConcurrency` or `rateLimit` keeps other processes from
+ * starting its deliveries until the transaction ends.
+ *
  * A delivery whose receiver no process lists stays owed at first, because a new process cannot know which others are
  * alive. It is marked as orphaned once this process has been calling `deliverPending` regularly for `orphanAfter`,
  * and is owed again once a process that lists the receiver delivers.

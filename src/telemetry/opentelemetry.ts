@@ -69,6 +69,9 @@ export interface OpenTelemetryHooks {
  * The span links to the firing span instead of being its child, because a delivery may run days later. Its parent is
  * the span active during the attempt, such as a task's request. If the tracer fails, the delivery runs untraced.
  *
+ * A consumer's handler gets no span. To put your own in the message's trace, start them in the context
+ * `propagation.extract(context.active(), ctx.trace)`.
+ *
  * @returns both options; use `composeAround` to add your own middleware
  *
  * @example With other middleware

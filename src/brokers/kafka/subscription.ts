@@ -33,6 +33,9 @@ export interface KafkaSubscriptionOptions {
  * partitions. Offsets are committed only for recorded messages. Heartbeats continue during slow handlers and database
  * outages. After a rebalance, messages past the committed offset are redelivered and deduplicated.
  *
+ * A killed worker keeps its partitions until the client's `sessionTimeout` ends. If consumers of one name use different
+ * prefixes in a cluster, create them with `groupId: prefix + groupId`.
+ *
  * @param open creates a consumer of `@platformatic/kafka` for the group, without deserializers; called again after a
  * crash, or if it gets no reply
  * @throws {TypeError} for an unknown option or invalid prefix

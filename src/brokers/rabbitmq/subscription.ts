@@ -68,6 +68,9 @@ export interface RabbitmqSubscriptionOptions {
  * exchange, so a consumer of the same name with another `exchange` in that virtual host is refused, and so is a
  * message of another exchange.
  *
+ * Pass amqplib's own channels, without a wrapper. With its `recovery` option, listen for the connection's `error`
+ * events, or a lost connection ends the process.
+ *
  * @param channel a function that connects and opens a channel. It is called again after a failure, and should then
  * try another node of a cluster first. A channel also works, but the subscription ends with its connection
  * @throws {TypeError} for an invalid channel or exchange name, or an unknown option

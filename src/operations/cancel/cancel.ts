@@ -97,6 +97,10 @@ const PAGE_IDS = 100_000;
  * that it is running. Other applications' deliveries on the same tables are skipped, unless `receivers`, `eventIds` or
  * `deliveryIds` names them.
  *
+ * Cancelling by key reads every owed delivery of the named receivers. Above 10,000 of them, owed logs the statement
+ * that creates an index for it. At REPEATABLE READ, a cancellation that names receivers or a target fails if a plain
+ * producer's event is routed meanwhile; retry the transaction.
+ *
  * It also reaches an event that waits to be routed, or accepted from SQL, and counts it once for each named receiver.
  * An inline receiver that runs during routing spares those that were fired after its own event.
  *

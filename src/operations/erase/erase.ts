@@ -63,6 +63,10 @@ const SELECTORS = ["eventIds", "key", "actor"] as const;
  * An erasure by key or actor ends by scanning all events, deliveries and stored messages for it, and lists what it
  * finds in `remaining`. An erasure by `eventIds` scans nothing.
  *
+ * An erased event's dedupe key can be fired again. Erasing a key deletes its rank, so a consumer then accepts an older
+ * message. While maintenance finishes the erasure of an event that caused others, it stores hashes of the key and
+ * actor, against which a reader of the tables could test a guess.
+ *
  * A backfill skips erased events. If you have deleted an event by hand, erasing it by its id clears its deliveries'
  * errors.
  *

@@ -82,6 +82,9 @@ const log = logger(["firing"]);
  * queueing behind it, the call waits for a relay whenever the receiver has `maxBacklog` due deliveries. An ordered
  * receiver gets the events in the order in which they were written, whatever the clocks of the firing processes.
  *
+ * With `keepSettled: false`, set `until` to the time when you deployed the receiver, and resume only with `after`. An
+ * ordered receiver can still get events near that cursor twice.
+ *
  * An overdue delivery's `giveUpAfter` counts from the backfill.
  *
  * @param receiverKey the key of a durable receiver

@@ -72,6 +72,9 @@ export type ChosenTargets = (eventId: string, receiverKey: string) => readonly s
  * returned, are unchanged. All fan-out targets are resolved first; the writes then run in transactions of about 500
  * deliveries. To give past events to a new receiver, use `backfill`.
  *
+ * A replay applies the receiver's current `maxAttempts`, and calls `targets` and `due` against today's data, even in a
+ * dry run.
+ *
  * For an ordered receiver, reopened deliveries keep their order, and added ones follow them.
  *
  * @param eventIds any number of event ids. Deleted, erased, partly pruned and undeclared events are skipped, and so are

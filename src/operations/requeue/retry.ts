@@ -39,6 +39,8 @@ const OPERATION = "retry deliveries";
  *
  * A relay ends a suspension early when the deferred delivery that caused it is retried.
  *
+ * If that delivery was cancelled or is dead, restart the relay to end the suspension.
+ *
  * @returns the number brought forward
  * @throws {RangeError} for a receiver that is not registered, or a limit or rate out of range
  * @throws {TypeError} for an unknown option, or an invalid id or fingerprint

@@ -59,6 +59,10 @@ export type MysqlPool<Tx> = MysqlPromisePool<Tx> | MysqlCallbackPool<Tx>;
  * pools: one for transactions, and a small one for claims. Prefer a factory in a relay. Its pools close connections
  * that have not been needed for 10 to 20 seconds, unless you set `maxIdle` or `idleTimeout`.
  *
+ * If you select the database in a `connection` listener, or by wrapping the callback pool's `getConnection`, create and
+ * use the storage before the pool's first query. Do not set the session variable `timestamp`, which stops the outbox's
+ * clock: only the first connection is checked.
+ *
  * @param source A mysql2 pool, or a function that makes one.
  * @throws {TypeError} if the source or an option is invalid; on first use, if the server is not a supported MySQL, or
  *   an outbox table is not InnoDB.
