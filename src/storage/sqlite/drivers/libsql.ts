@@ -62,12 +62,6 @@ export function clientOf<Tx extends LibsqlTransaction>(value: unknown): LibsqlCl
   const isClient = ["execute", "batch", "transaction", "executeMultiple"].every((name) =>
     typeof client?.[name] === "function"
   );
-  if (isClient && isOldLocalClient(client!)) {
-    throw new TypeError(
-      "Cannot use this libSQL client: before 0.18, @libsql/client replaces its connection after each transaction, " +
-        "which loses its pragmas and any database in memory; upgrade @libsql/client to 0.18 or later",
-    );
-  }
   if (isClient) return value as LibsqlClient<Tx>;
   const advice = value === undefined
     ? `got undefined. ${MISSING_DRIZZLE_CLIENT}`
@@ -76,12 +70,4 @@ export function clientOf<Tx extends LibsqlTransaction>(value: unknown): LibsqlCl
   throw new TypeError(
     `Cannot use this as a libSQL client: expected what createClient() returns, or a function that returns one; ${advice}`,
   );
-}
-
-/**
- * A client reveals no version, so this looks for the statement that causes the fault. A later release cannot be taken
- * for an old one that way, and a minified old one is accepted.
- */
-function isOldLocalClient({ constructor }: object): boolean {
-  return String(constructor?.prototype?.transaction).includes("this.#db = null");
 }

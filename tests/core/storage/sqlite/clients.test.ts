@@ -28,26 +28,6 @@ describe("libSQL: clients", () => {
     await storage.close();
   });
 
-  it("a local client is refused if it gives up its connection in a transaction, as before 0.18", async () => {
-    class Old {
-      #db: object | null = {};
-      transaction(): object | null {
-        const db = this.#db;
-        this.#db = null;
-        return db;
-      }
-    }
-    // The name and the number of parameters that the old class has.
-    class Sqlite3Client {
-      constructor(_pool: object, _intMode: string, _third: unknown, _fourth: unknown) {}
-    }
-    const client = createClient({ url: ":memory:" });
-    const madeBy = (value: object) => Object.defineProperty(client, "constructor", { value, configurable: true });
-    assert.throws(() => libsqlStorage(madeBy(Old)), /upgrade @libsql\/client to 0\.18 or later/);
-    await libsqlStorage(madeBy(Sqlite3Client)).close();
-    client.close();
-  });
-
   it("a first joined transaction in memory is told to migrate first, and the storage then works", async () => {
     const client = createClient({ url: ":memory:" });
     const Placed = event<null>("orders.placed");
