@@ -49,7 +49,7 @@ for (const { version, url } of postgresUrls()) {
     it("leave the planner's statistics by the guide's commands, even those of an empty table", async () => {
       await using given = await openWithEvents(url, 5, [receiver(Changed, "crm", () => {}, { ordered: true })]);
       const { sql, schema, outbox } = given;
-      const guide = readFileSync(new URL("../../../docs/reference/operations.md", import.meta.url), "utf8");
+      const guide = readFileSync(new URL("../../../docs/operations/personal-data.md", import.meta.url), "utf8");
       const [analyze, clear] = [...guide.matchAll(/```sql\n(.*?)```/gs)].map(([, text]) =>
         text!.replaceAll("owed", schema)
       );
