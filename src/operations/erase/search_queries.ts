@@ -172,7 +172,7 @@ export function searchQueries(runner: Runner) {
       signal?: AbortSignal,
     ): AsyncGenerator<Holder<"key" | "message_id", { consumer: string; messageId: string }>> {
       const content = { key: "name", message_id: "text", body: "bytes", headers: "json" } as const;
-      const inbox = sql`${db.table("inbox")} message where true`;
+      const inbox = db.inKeyOrder("inbox", "message");
       const ofInbox = { ...content, last_error: "text", failures: "json" } as const;
       yield* search({ ...byRowId(inbox, "message"), owner: ofMessage, columns: ofInbox }, term, signal);
       const dead = db.inKeyOrder("dead_messages", "message");

@@ -51,7 +51,7 @@ export interface MessageCounts extends Readonly<Record<OwedState | "dead", numbe
   readonly consumer: string;
 }
 
-/** Finds, counts and changes owed messages. Only a lookup by id reads a completed row. */
+/** Finds, counts and changes owed messages. */
 export function inboxQueries(runner: Runner) {
   const db = runner.dialect;
   const reader = new Reader(runner, "find messages");
@@ -64,13 +64,20 @@ export function inboxQueries(runner: Runner) {
   }
 
   return {
-    /** A page of owed messages. No index has their order, so each page examines them all. */
+    /**
+     * A page of owed messages. No index has their order, so a page examines them all. A bulk change would repeat that
+     * for each page, so it continues along the primary key instead, which reads each later row once.
+     */
     owed(filter: OwedFilter, now?: Instant): Promise<InboxRecord[]> {
+      const continuesBulkChange = filter.after !== undefined && !filter.isNewestFirst;
+      const source = continuesBulkChange
+        ? sql`${db.inKeyOrder("inbox", "message")} and message.completed_at is null`
+        : db.owedMessages;
       return reader.rows({
         sql: (columns) =>
           sql`
             select ${columns}
-            from ${db.owedMessages}
+            from ${source}
               and ${matches(filter, now)}
             ${pageOf(filter)}`,
         columns: recordColumns(db, now),

@@ -6,7 +6,7 @@ import { advanceStalledKeys } from "./advance_key.ts";
 import { inboxQueries, type InboxRecord, type OwedState } from "./inbox_queries.ts";
 import { changeAll, type ChangeOptions, filterOf, type OnSelected, SELECTION } from "./message_selection.ts";
 
-/** Each read examines every owed message, so it returns enough of them for many batches. */
+/** A read may examine every owed message, so it returns enough of them for many batches. */
 export const OWED_ROWS_PER_READ = 10_000;
 
 /** The states in which an owed message can be discarded. */

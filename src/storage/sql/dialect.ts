@@ -220,7 +220,7 @@ interface RowSources {
   /** Each owed `message` that blocks one key, with an `order by` of due time and id. */
   messagesOfKey(consumer: string, key: string): Sql;
   /** Each row of a table as `alias`, for a read that sorts by the primary key. */
-  inKeyOrder(table: "events" | "deliveries" | "dead_messages" | "heartbeats", alias: string): Sql;
+  inKeyOrder(table: "events" | "deliveries" | "inbox" | "dead_messages" | "heartbeats", alias: string): Sql;
   /** Each row of any consumer, as `alias`, that meets a condition on its `message_id` or, in `ranks`, its `key`. */
   ofEachConsumer(table: "inbox" | "dead_messages" | "ranks", alias: string, condition: Sql): Sql;
 }

@@ -429,6 +429,14 @@ export function owedMessageTests(backend: Backend): void {
       assert.equal(await shop.inbox.retry(await shop.inbox.ofMessage("a2"), shop.clock.now()), 0, "It waits");
     });
 
+    it("does not find a discarded message on a later page", async () => {
+      await using shop = await openBlockedShop(backend);
+      await discardOwedMessages(shop.outbox, { messageIds: ["a2"] });
+      const { id: after } = (await shop.inbox.ofMessage("a1"))[0]!;
+      const page = await shop.inbox.owed({ states: ["waiting"], after, limit: 9 });
+      assert.deepEqual(page.map(({ messageId }) => messageId), ["a3"]);
+    });
+
     it("does not discard a row that started or ended after it was read", async () => {
       await using shop = await openBlockedShop(backend);
       const { inbox } = backendOf(shop.outbox.storage);

@@ -20,6 +20,7 @@ import { deliveryPageQueries } from "../../../../src/storage/sql/queries/deliver
 import { cancelQueries } from "../../../../src/operations/cancel/queries.ts";
 import { erasureQueries } from "../../../../src/operations/erase/queries.ts";
 import { deliveryQueries } from "../../../../src/operations/inspect/delivery_queries.ts";
+import { inboxQueries } from "../../../../src/operations/messages/inbox_queries.ts";
 import { pruneQueries } from "../../../../src/operations/prune/queries.ts";
 import { successQueries } from "../../../../src/storage/sql/queries/successes.ts";
 import { monitorQueries } from "../../../../src/operations/monitor/queries.ts";
@@ -56,6 +57,7 @@ const SEEKS: Record<string, StorageCall> = {
   headers: (storage) => storage.queries(eventLogQueries).headers({ ...ALL_EVENTS, order: "desc" }, FILTERS, 9),
   "headers by id": (storage) =>
     storage.queries(eventLogQueries).headers(ALL_EVENTS, { ids: ["a"], correlationId: "c" }, 9),
+  "a later page of owed messages": (storage) => storage.queries(inboxQueries).owed({ after: "1", limit: 9 }),
   backlog: (storage) => storage.queries(replayQueries).backlog("r1", 9),
   nextDue: (storage) => storage.nextDue(["r1"]),
   firstDue: (storage) => storage.firstDue(["r1"]),
