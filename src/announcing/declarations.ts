@@ -163,7 +163,8 @@ export function declarationsOf(declarant: AppSetup, role: Role): Declaration[] {
       definition: JSON.stringify({ onDead: registry.receivers.get(key)!.policy.onDead }),
     })),
     ...privateEventsOf(declarant),
-    ...role === "delivers" ? listingsOf(declarant) : routesOf(declarant),
+    ...listingsOf(declarant),
+    ...role === "fires" ? routesOf(declarant) : [],
     ...settings.keepSettled ? [] : runHere.map(deletesSuccessesOf),
   ];
 }

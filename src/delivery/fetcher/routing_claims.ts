@@ -150,7 +150,7 @@ export class RoutingClaims {
     return declared.filter((name) => hasReceiver(name) || !listed.has(name));
   }
 
-  /** The events for which some relay or pass of any application lists a receiver. */
+  /** The events for which any application with a relay or pass lists a receiver. */
   async #listedEventNames(): Promise<ReadonlySet<string>> {
     const { storage, clock } = this.#core;
     // The read needs a connection, and the caller's transaction may hold the only one.

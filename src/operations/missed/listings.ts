@@ -1,6 +1,6 @@
 /**
  * Works out from the stored declarations which events each receiver should have. A listing is a receiver and one of its
- * events, with the time at which a relay or pass began to list that pair.
+ * events, with the time at which the first of the application's processes began to list that pair.
  */
 import type { AppSetup, OutboxSetup } from "../../core.ts";
 import {

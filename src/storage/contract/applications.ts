@@ -26,9 +26,13 @@ export interface DeclarationRecord extends Declaration {
   readonly lastSeen: Instant;
 }
 
-/** The names of the events for which some relay or pass lists a durable receiver. */
+/**
+ * The names of the events for which some application lists a durable receiver. Ignores a name whose processes only
+ * fire, because only a relay or pass ends the listing of a removed receiver.
+ */
 export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
-  const listings = records.filter(({ kind }) => kind === LISTING)
+  const delivering = new Set(records.filter(({ kind }) => kind === "delivers").map(({ app }) => app));
+  const listings = records.filter(({ app, kind }) => kind === LISTING && delivering.has(app))
     .map(({ definition }): { eventName: string; hasEnded?: true } => JSON.parse(definition));
   return new Set(listings.filter(({ hasEnded }) => !hasEnded).map(({ eventName }) => eventName));
 }

@@ -258,6 +258,14 @@ export const plainProducerCases: Cases = {
     assert.deepEqual(await deliveries(given), expected);
   },
 
+  "a receiver that only a firing application lists does not hold an event back": async (given) => {
+    await given.fire(given.outbox([onOrder("mail"), receiver(Opened, "gone", () => {})], { app: "web" }), order());
+    await given.quiet();
+    await given.fire(producerOf(given), Opened({ account: "a", step: 1 }));
+    await deliverPending(given.outbox([onOrder("mail")], { events: [Opened] }));
+    assert.equal((await deliveries(given)).at(-1), "owed.route accounts.opened succeeded");
+  },
+
   "a replay or backfill leaves an unrouted event to the router": async (given) => {
     let calls = 0;
     const worker = given.outbox([onOrder("mail", () => void calls++)], { settings: { keepSettled: false } });

@@ -50,6 +50,35 @@ export const missedEventCases: Cases = {
     assert.deepEqual(await gaps(worker), []);
   }),
 
+  "a gap begins with the first new process, although that only fires": inShop(async (shop, given) => {
+    const oldWorker = await shop.worker([mail]);
+    const [oldWeb, web] = [shop.process([mail]), shop.process([mail, points])];
+    await shop.fire(oldWeb, 4);
+    const expected = [...await shop.fire(web, 1), ...await shop.fire(oldWeb, 2)];
+    assert.deepEqual(await gaps(web), ["points missed 2"]);
+    for (const _ of upTo(2)) await shop.pass(oldWorker);
+    const worker = await shop.worker([mail, points]);
+    expected.push(...await shop.fire(oldWeb, 1));
+    await shop.pass(worker);
+    assert.deepEqual(await gaps(worker), ["points missed 3"]);
+
+    assert.equal(await followWithoutDryRun(worker, shop.warnings[0]!), 3);
+    const rows = await given.storage.findDeliveries({ receiverKey: "points" });
+    assert.deepEqual(rows.map(({ eventId }) => eventId).sort(), expected);
+  }),
+
+  "a receiver that only a firing process had listed starts afresh after a rollback": inShop(async (shop) => {
+    const old = await shop.worker([mail]);
+    await shop.fire(shop.process([mail, points]), 1);
+    await shop.fire(old, 2);
+    await shop.pass(old, { minutes: 15 });
+    const web = shop.process([mail, points]);
+    await shop.fire(web, 1);
+    await shop.assertSilent(web);
+    await shop.fire(old, 1);
+    assert.deepEqual(await gaps(web), ["points missed 1"]);
+  }),
+
   "a gap fails the check until a day after its last event, unless it is in doubt": inShop(async (shop) => {
     const worker = await shop.worker([mail, points]);
     const oldWeb = shop.process([mail]);
@@ -298,7 +327,16 @@ export const missedEventCases: Cases = {
     await shop.fire(shop.process([mail]), 1);
     const rows = await coreOf(shop.process([mail]), "read").storage.queries(applicationQueries).declarations();
     const rewritten = rows.filter(({ lastSeen }) => lastSeen === shop.clock.now()).map(({ kind }) => kind);
-    assert.deepEqual([rows.length, rewritten.sort()], [5, ["fires", "route", "route"]]);
+    assert.deepEqual([rows.length, rewritten.sort()], [6, ["fires", "route", "route"]]);
+  }),
+
+  "with keepSettled: false, a gap before the first new worker names its risk": inShop(async (shop) => {
+    await shop.fire(shop.process([mail], FORGETFUL), 4);
+    const web = shop.process([mail, points], FORGETFUL);
+    await shop.fire(web, 1);
+    await shop.fire(shop.process([mail], FORGETFUL), 2);
+    await shop.worker([mail, points], FORGETFUL);
+    assert.match(shop.warnings[0]!, /^receiver points may have missed 2 .* a backfill repeats any that were delivered/);
   }),
 
   "with keepSettled: false, a replica that starts later does not extend a gap": inShop(async (shop) => {
