@@ -1,6 +1,7 @@
 import process from "node:process";
 import { getConfig, getLogger, inspectLogger, type Logger } from "@logtape/logtape";
 import { printRecord, type Properties } from "./console_log.ts";
+import { escapeControls } from "./escape.ts";
 import { currentOutboxName } from "./outbox_name.ts";
 import { realTimers } from "./clock.ts";
 
@@ -27,10 +28,29 @@ function wrap(base: Logger, bound: Properties): Logger {
       if ((level === "warn" || level === "error") && !isCovered(base)) {
         printRecord(level, String(args[0]), { ...bound, ...args[1] as Properties });
       }
+      if (typeof args[0] === "string") args[0] = withProse(args[0], args[1] as Properties | undefined);
       return send.apply(outbox === undefined ? log : base.with({ ...bound, outbox }), args) as never;
     };
   }
   return Object.assign(log, { with: (more: Properties) => wrap(base, { ...bound, ...more }) });
+}
+
+/** The properties that hold a part of a sentence or a command, and not a value such as a name. */
+const PROSE: ReadonlySet<string> = new Set([
+  ...["action", "advice", "because", "cause", "cycle", "fate", "next", "reason", "receivers", "refusal", "remedy"],
+  ...["response", "warning", "what", "who", "why", "work"],
+  ...["check", "command", "migrate", "option", "repair", "rolesCommand", "statement"],
+]);
+
+/**
+ * Writes prose into the template, because LogTape's formatters quote each value and escape the quotes inside it. Text
+ * with a control character stays a value, so that they escape it.
+ */
+function withProse(template: string, properties: Properties = {}): string {
+  return template.replaceAll(/\{(\w+)\}/g, (placeholder, name: string) => {
+    const text = PROSE.has(name) && properties[name];
+    return typeof text === "string" && text === escapeControls(text) ? text.replaceAll(/[{}]/g, "$&$&") : placeholder;
+  });
 }
 
 /** Whether the application has decided where this logger's records go, even if that is nowhere. */
