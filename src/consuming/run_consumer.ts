@@ -305,6 +305,7 @@ class ConsumerRunner {
       version: VERSION,
       slots: this.#slots.size,
       busySlots: this.#slots.busy,
+      isStopping: this.#stop.aborted,
       consumer: name,
       topics,
       outages: this.#outage ? [this.#outage] : [],

@@ -45,9 +45,10 @@ export async function shutDown(
   const timers = timersOf(clock);
   if (await completesWithin(work, graceMs ?? SLOW_SHUTDOWN_WARNING_MS, timers)) return;
   if (graceMs === undefined) {
-    log.warn("shutdown is waiting for unfinished deliveries: {receivers}; set grace to limit the wait", {
-      receivers: summarizeByReceiver(scheduler.unfinished),
-    });
+    log.warn(
+      "shutdown is waiting for unfinished deliveries: {receivers}; limit the wait with --grace (in runRelay, grace)",
+      { receivers: summarizeByReceiver(scheduler.unfinished) },
+    );
     return await work;
   }
   // The work that remains may be only commits and writes of outcomes, which hold no slot.

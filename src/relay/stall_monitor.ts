@@ -4,6 +4,7 @@ import { timeoutOf } from "../delivery/attempt/attempt.ts";
 import type { DeliveryPipeline } from "../delivery/pipeline.ts";
 import {
   describeWait,
+  heldSlotHint,
   type ReceiverWait,
   type RelayReport,
   type UntakenTask,
@@ -17,7 +18,14 @@ import { completesWithin } from "../util/timeout.ts";
 import { hostName } from "../util/worker_name.ts";
 import { deferredForStaleStatements } from "../retry/stale_statements.ts";
 import { VERSION } from "../version.ts";
-import { diagnose, diagnoseTarget, type Diagnosis, type OldestDelivery, sharedSlotsOf } from "./wait_diagnosis.ts";
+import {
+  diagnose,
+  diagnoseTarget,
+  type Diagnosis,
+  holdersOf,
+  type OldestDelivery,
+  sharedSlotsOf,
+} from "./wait_diagnosis.ts";
 import { taskBackendErrorsOf } from "../delivery/executor/enqueue_task.ts";
 import { deliveryStateOf } from "../delivery/state.ts";
 import { SUSPECT_HINT } from "../retry/crash_suspect.ts";
@@ -138,7 +146,10 @@ export class StallMonitor {
       receiverCount: receivers.length,
       running: bounded(scheduler.running.map(({ delivery }) => delivery.receiverKey)),
       isMonitoring,
-      waits: bounded(isMonitoring ? this.#waits : []),
+      isStopping: signal.aborted,
+      waits: bounded(
+        isMonitoring ? this.#waits.map((wait) => ({ ...wait, holders: holdersOf(this.#pipeline, wait) })) : [],
+      ),
       suspended: bounded(
         receivers.filter((key) => releaseReasonOf(admission, admission.stateOf(key), "") === "suspended"),
       ),
@@ -286,19 +297,18 @@ export class StallMonitor {
 
   /** Names each rule that has long held a receiver, once. */
   #logLongWaits(report: RelayReport): void {
-    for (const { receiverKey: receiver, reason, forMs } of report.waits) {
+    for (const wait of report.waits) {
+      const { receiverKey: receiver, reason, forMs } = wait;
       // A suspension has already been logged with its error.
       if (reason === "stalled" || reason === "suspended" || forMs < LONG_WAIT_MS) continue;
       warnOnce(this, reason, receiver, () => {
         log.warn(
-          `receiver {receiver} has a due delivery that has not started for {duration}: it is {why}. ${
-            remedyFor(reason)
-          }`,
+          `receiver {receiver} has a due delivery that has not started for {duration}: it is {why}. ${remedyFor(wait)}`,
           {
             receiver,
             seconds: Math.round(forMs / 1000),
             duration: describeDuration(forMs),
-            why: describeWait(reason, report),
+            why: describeWait(wait, report),
           },
         );
       });
@@ -329,7 +339,9 @@ export class StallMonitor {
   }
 }
 
-function remedyFor(reason: WaitReason): string {
+function remedyFor(wait: ReceiverWait): string {
+  const { reason, holders } = wait;
+  if (holders) return heldSlotHint(wait);
   if (reason === "crashSuspect") return SUSPECT_HINT;
   if (FOR_HANDLERS.includes(reason)) return "Shorten the running handlers' timeout, or add slots or relays";
   return `Unless that is intended, ${reason === "paused" ? "resume it" : "raise the limit"}`;

@@ -1,7 +1,7 @@
 import { object } from "@optique/core/constructs";
 import { message } from "@optique/core/message";
 import type { InferValue } from "@optique/core/parser";
-import { type ListedWorker, listWorkers } from "../../operations/monitor/workers.ts";
+import { type ListedWorker, listWorkers, workerStateOf } from "../../operations/monitor/workers.ts";
 import { type Command, defineCommand, exampleFooter, printResult, withApp } from "../command.ts";
 import { exitCodes } from "../exit_codes.ts";
 import { appArgument, jsonOption } from "../options.ts";
@@ -35,15 +35,15 @@ function textOf(workers: readonly ListedWorker[], width: number | undefined): st
   if (workers.length === 0) return ["No relay or consumer has sent a heartbeat."];
   return formatTable(
     ["worker", "state", "host", "release", "serves", "slots", "publishing", "heartbeat"],
-    workers.map(({ worker, isLost, host, release, consumer, lanes, busySlots, slots, publishing, heartbeatAgeMs }) => [
-      worker,
-      isLost ? "lost" : "running",
-      host,
-      release || "-",
-      consumer === null ? `lanes ${lanes.join(", ")}` : `consumer ${consumer}`,
-      `${busySlots}/${slots}`,
-      String(publishing ?? "-"),
-      `${formatAge(heartbeatAgeMs / 1000)} ago`,
+    workers.map((one) => [
+      one.worker,
+      workerStateOf(one),
+      one.host,
+      one.release || "-",
+      one.consumer === null ? `lanes ${one.lanes.join(", ")}` : `consumer ${one.consumer}`,
+      `${one.busySlots}/${one.slots}`,
+      String(one.publishing ?? "-"),
+      `${formatAge(one.heartbeatAgeMs / 1000)} ago`,
     ]),
     { width, shrinks: [4, 2] },
   );

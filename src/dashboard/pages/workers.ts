@@ -1,4 +1,4 @@
-import { type ListedWorker, listWorkers } from "../../operations/monitor/workers.ts";
+import { type ListedWorker, listWorkers, workerStateOf } from "../../operations/monitor/workers.ts";
 import type { PageContext } from "../request.ts";
 import { badge, card, code, type Content, empty, link, muted, table, time } from "../ui/components.ts";
 import type { Page } from "../ui/layout.ts";
@@ -38,7 +38,7 @@ function cellsOf(context: PageContext, worker: ListedWorker): Content[] {
   const { app, release, version, consumer, lanes, topics } = worker;
   return [
     code(worker.worker),
-    badge(worker.isLost ? "lost" : "running"),
+    badge(workerStateOf(worker)),
     worker.host,
     [`${app} ${release} `, muted(`owed ${version}`)],
     consumer === null

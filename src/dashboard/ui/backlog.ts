@@ -78,7 +78,7 @@ export function pauseBanners(context: PageContext, receivers: readonly ReceiverS
   return [...banners, html`<div class="banner held">${more}</div>`];
 }
 
-/** One banner for each receiver that waits for a release, a task worker or its destination, or is being deferred. */
+/** One banner for each receiver that waits for a slot, a release, a task worker or its destination, or is deferred. */
 export async function obstacleBanners({ core }: PageContext, receivers: readonly ReceiverSummary[]): Promise<Html[]> {
   const { reported, deferred } = await obstaclesOf(core, receivers);
   const banners = reported.map(({ receiverKey: receiver, what }) => {

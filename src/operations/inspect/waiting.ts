@@ -183,13 +183,15 @@ function reportedBy(relays: readonly LiveRelay[], row: DeliveryRecord, nowMs: nu
   for (const relay of serving) {
     const isOwn = (one: { receiverKey: string; target: string }): boolean =>
       one.receiverKey === receiverKey && one.target === target;
+    const wait = relay.waits.find(isOwn);
     const reason = relay.suspended.includes(receiverKey)
       ? "suspended"
-      : relay.heldTargets.find(isOwn)?.hold ?? relay.waits.find(isOwn)?.reason;
+      : relay.heldTargets.find(isOwn)?.hold ?? wait?.reason;
     // Ignore a pause in a relay's report. The caller has checked the stored pauses, which are more recent.
     if (reason === undefined || reason === "paused") continue;
     const outage = reason === "suspended" && relay.outages?.find(({ name }) => name === receiverKey);
-    const message = `${describeWait(reason, relay)}${outage ? `: ${outage.cause}` : ""} (relay ${relay.worker})`;
+    const why = describeWait(wait?.reason === reason ? wait : { reason }, relay);
+    const message = `${why}${outage ? `: ${outage.cause}` : ""} (relay ${relay.worker})`;
     const until = suspendedUntil([relay], row, nowMs);
     return { reason: reason === "targetLimit" ? "limited" : "queued", message, ...until && { until } };
   }

@@ -1,11 +1,12 @@
 import type { OutboxSetup } from "../../core.ts";
 import { describeUnhandled } from "../../retry/version_skew.ts";
-import { type LiveRelay, liveRelays, outagesOf } from "../monitor/workers.ts";
+import { OVERDUE_MS } from "../checks/finding.ts";
+import { describeHeldSlot, heldSlotHint, type LiveRelay, liveRelays, outagesOf } from "../monitor/workers.ts";
 import { type DeferredBacklog, deferredBacklogs } from "./deferrals.ts";
 import type { ReceiverSummary } from "./receivers.ts";
 import { pauseQueries } from "../../storage/sql/queries/pauses.ts";
 
-/** Something outside the relays that a receiver's deliveries wait for. */
+/** Something that a receiver's deliveries wait for. */
 export interface Obstacle {
   readonly receiverKey: string;
   /** Completes "The receiver waits for ...". */
@@ -38,6 +39,10 @@ function reportedObstacles(withOwed: readonly ReceiverSummary[], relays: readonl
   const reported = new Map<string, string>();
   for (const relay of relays) {
     const { worker, untakenTasks = [], unhandled = [] } = relay;
+    for (const wait of relay.waits) {
+      if (!wait.holders || wait.forMs < OVERDUE_MS) continue;
+      reported.set(wait.receiverKey, `${describeHeldSlot(wait.holders)}. ${heldSlotHint(wait)}`);
+    }
     for (const { receiverKey } of untakenTasks) reported.set(receiverKey, "a task worker to take its deliveries");
     for (const { name, cause, targets } of outagesOf(relay)) {
       reported.set(

@@ -22,7 +22,7 @@ import { createDashboard } from "../../../../src/dashboard/mod.ts";
 import { takeTime } from "../../../support/wait_for.ts";
 import { message } from "../../consuming/samples.ts";
 import { clocked } from "../clocked.ts";
-import { type Cases, type Given, later, upTo } from "../given.ts";
+import { type Case, type Cases, type Given, later, upTo } from "../given.ts";
 import { aboutTime } from "../timing.ts";
 import { formatAge } from "../../../../src/util/duration.ts";
 
@@ -54,6 +54,35 @@ async function makeSuspects({ storage }: Given, key: string): Promise<void> {
     await storage.claim({ worker: "killed", receivers: [{ key, leaseMs: 1 }], limit: 100 });
     await takeTime(5);
   }
+}
+
+/** The partner accepts no call at first, and then answers every new one. */
+function namesHungAttempts(options: { concurrency?: number }, hung: number): Case {
+  return aboutTime(async (given) => {
+    let isHanging = true;
+    let answered = 0;
+    const notify = () => isHanging ? takeTime(200_000) : void answered++;
+    const receivers = [receiver(Added, "partner", notify, options), receiver(Old, "audit", nothing)];
+    const outbox = given.outbox(receivers);
+    await given.fire(outbox, ...upTo(30).map(() => Added({})));
+    await using _relay = await given.relay(outbox, { concurrency: 10 });
+    await takeTime(30_000);
+    isHanging = false;
+    await takeTime(92_000);
+
+    const cause = (times: string): string => `a slot: ${hung} attempts of "partner" have been running for ${times}`;
+    const remedy = "To run the waiting deliveries now, start another relay. If the attempts hang, give their receiver";
+    const said = `${cause("2 min, and the first times out in 3 min")}. ${remedy}`;
+    assert.match(warnings(given), new RegExp(`receiver partner has a due delivery .* ${cause(".*")}. ${remedy}`));
+    const finding = (await checkOutbox(outbox)).find(({ id }) => id === "W007")!;
+    assert.match(`${finding.what}. ${finding.hint}`, new RegExp(`^receiver "partner" has waited .* ${said}`));
+    const overview = (await page(outbox, "overview")).replaceAll("&quot;", '"');
+    assert.match(overview, new RegExp(`partner</strong> waits for ${said}`));
+
+    await using _another = await given.relay(given.outbox(receivers), { concurrency: 10 });
+    await takeTime(10_000);
+    assert.equal(answered, 30 - hung);
+  });
 }
 
 export const namedWaitCases: Cases = {
@@ -283,6 +312,9 @@ export const namedWaitCases: Cases = {
     await given.fire(outbox, Old({}), Added({}));
     await using _relay = await given.relay(outbox, { concurrency: 1 });
     await takeTime(120_000);
-    assert.equal(warnings(given).match(/receiver mail has a due delivery .* held by "slow"/g)?.length, 1);
+    assert.equal(warnings(given).match(/receiver mail has a due delivery .* 1 attempt of "slow"/g)?.length, 1);
   }),
+
+  "names the hung attempts that hold a receiver's slots, and another relay runs the rest": namesHungAttempts({}, 9),
+  "names the hung attempts that use up a receiver's own concurrency": namesHungAttempts({ concurrency: 2 }, 2),
 };

@@ -4,7 +4,10 @@ import { coreOf } from "../../../../src/core.ts";
 import { Heartbeat } from "../../../../src/maintenance/heartbeat.ts";
 import { clocked } from "../clocked.ts";
 import type { Cases } from "../given.ts";
-import type { RelayReport } from "../../../../src/operations/monitor/workers.ts";
+import { onOrder, order } from "../samples.ts";
+import { aboutTime } from "../timing.ts";
+import { takeTime } from "../../../support/wait_for.ts";
+import { type RelayReport, workerStateOf } from "../../../../src/operations/monitor/workers.ts";
 
 const listed = {
   kind: "relay",
@@ -58,7 +61,23 @@ export const workerCases: Cases = {
         topics: [],
         heartbeatAgeMs: 20_000,
         isLost: true,
+        isStopping: false,
       },
     ]);
   },
+
+  "lists a relay that waits for a handler after its stop as stopping": aboutTime(async (given) => {
+    const outbox = given.outbox([onOrder("slow", () => takeTime(60_000))]);
+    const states = async () => (await listWorkers(outbox))!.map(workerStateOf);
+    await given.fire(outbox, order());
+    await using relay = await given.relay(outbox);
+    await takeTime(6_000);
+    assert.deepEqual(await states(), ["running"]);
+    const stopped = relay.stop();
+    await takeTime(30_000);
+    assert.deepEqual(await states(), ["stopping"]);
+    assert.match(given.logs.lines("warning").join("\n"), /slow \(1\); limit the wait with --grace/);
+    await stopped;
+    assert.deepEqual(await states(), []);
+  }),
 };
