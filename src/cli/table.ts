@@ -14,7 +14,10 @@ export interface FormatTableOptions {
   readonly shrinks?: readonly number[];
   /** Indexes of columns whose cells other commands take as arguments. They are quoted for a shell. */
   readonly pasted?: readonly number[];
-  /** A final free-text column, header first. It is truncated at the end, or moved below its row if space is short. */
+  /**
+   * A final free-text column, header first. It is moved below its row if space is short, and truncated in the middle,
+   * because an error ends with its cause.
+   */
   readonly sentences?: readonly string[];
 }
 
@@ -29,7 +32,9 @@ const GAP = "  ";
 const ABSENT = "-";
 /** Minimum width of a truncated column. */
 const MIN_COLUMN_WIDTH = 12;
-/** With less space than this, free text gets its own line. */
+/** A sentence that would be cut to less than this gets its own line. Half of it holds an error's last cause. */
+const MIN_SENTENCE_WIDTH = 76;
+/** With less space than this, text is not wrapped. */
 const MIN_TEXT_WIDTH = 24;
 
 /** Formats a table. The first column and text columns are left-aligned, the others right-aligned. */
@@ -44,13 +49,14 @@ export function formatTable(
   ];
   const widths = widthsOf(all.map((row) => row.map(({ text, write }) => write(text))), width, shrinks);
   const left = width - totalOf(widths) - GAP.length;
+  const fitsBeside = left >= MIN_SENTENCE_WIDTH || sentences?.every((one) => stringWidth(escapeControls(one)) <= left);
   return all.flatMap((row, index) => {
     const lines = linesOf(row, widths, shrinks);
     if (sentences === undefined) return lines.map((line) => line.trimEnd());
-    const sentence = escapeControls(sentences[index]!);
-    return left >= MIN_TEXT_WIDTH
-      ? lines.with(-1, lines.at(-1) + GAP + truncateEnd(sentence, left))
-      : [...lines, GAP + truncateEnd(sentence, width - GAP.length)];
+    const sentence = cellOf(sentences[index]!, false);
+    return fitsBeside
+      ? lines.with(-1, lines.at(-1) + GAP + truncateMiddle(sentence, left))
+      : [...lines, GAP + truncateMiddle(sentence, width - GAP.length)];
   });
 }
 
@@ -122,10 +128,6 @@ function truncateMiddle({ text, write }: Cell, width: number): string {
     written = write(`${head.join("")}…${tail.join("")}`);
   }
   return written;
-}
-
-function truncateEnd(text: string, width: number): string {
-  return stringWidth(text) <= width ? text : `${takeColumns(graphemesOf(text), width - 1).join("")}…`;
 }
 
 function graphemesOf(text: string): string[] {

@@ -110,7 +110,7 @@ async function printCaveats(outbox: Outbox, { receiver, period }: Arguments): Pr
   if (period.since === undefined || period.byOccurredAt) return;
   const oldest = await oldestEventTime(outbox);
   if (oldest === undefined || oldest <= period.since) return;
-  printNotice(`owed: the oldest stored event was fired at ${oldest.toISOString()}; any earlier ones were pruned`);
+  printNotice(`owed: the backfill starts at ${oldest.toISOString()}, because no older event is stored`);
 }
 
 function textOf({ events, added, suppressed, next }: BackfillProgress, dryRun: boolean): string[] {

@@ -13,6 +13,12 @@ import { NotFoundError } from "../exit_codes.ts";
 import { formatMessageTimeline, formatTimeline } from "../timeline.ts";
 import { owedCommand } from "../../util/command_line.ts";
 
+const MISSING_ID = message`show requires the id of an event or of a delivery; the command ${
+  text("events")
+} lists events.`;
+/** A lone argument is parsed as ID, although it may be APP. */
+const MODULE_PATH = /[/\\]|\.[cm]?[jt]sx?$/;
+
 const id: ValueParser<"sync", string> = {
   mode: "sync",
   metavar: "ID",
@@ -20,8 +26,9 @@ const id: ValueParser<"sync", string> = {
   parse: (input) =>
     isUuid(input) || isDeliveryId(input) ? { success: true, value: input.toLowerCase() } : {
       success: false,
-      error:
-        message`Expected the id of an event, a UUID as fire gives it, or of a delivery, in digits, but got ${input}; the command ${
+      error: MODULE_PATH.test(input)
+        ? MISSING_ID
+        : message`Expected the id of an event, a UUID as fire gives it, or of a delivery, in digits, but got ${input}; the command ${
           text("events")
         } lists events.`,
     },
@@ -46,9 +53,7 @@ const ofMessage = object({
 });
 
 const parser = or(object(arguments_), object({ app: appArgument(), ...arguments_ }), ofMessage, {
-  errors: {
-    noMatch: message`show requires the id of an event or of a delivery; the command ${text("events")} lists events.`,
-  },
+  errors: { noMatch: MISSING_ID },
 });
 
 /** `owed show [APP] ID`. APP rejects ids, so a single argument is unambiguous. */

@@ -44,19 +44,30 @@ describe("a table", () => {
     for (const line of wide.split("\n")) assert.ok([...line].length <= 40, line);
   });
 
-  it("truncates sentences, or moves them below the row if space is short", () => {
+  it("keeps an error's class and its last cause at any usual width", () => {
+    const error =
+      "TypeError: fetch failed Caused by: Error: error sending request for url (http://127.0.0.1:4710/notify): " +
+      "client error (Connect): tcp connect error: Connection refused (os error 111)";
+    for (let width = 80; width <= 180; width++) {
+      const last = formatTable(head, [["stock", "1", "20"]], { width, sentences: ["error", error] }).at(-1)!;
+      assert.match(last, / TypeError: fetch failed .*….* Connection refused \(os error 111\)$/);
+      assert.equal(last.length, width);
+    }
+  });
+
+  it("moves sentences below the row if space is short", () => {
     const sentences = ["error", "Error: POST https://partner.example failed", "-"];
     const some = [["stock", "1", "20"], ["mail", "300", "4"]];
     assert.equal(
-      formatTable(head, some, { width: 46, sentences }).join("\n"),
+      formatTable(head, some, { width: 64, sentences }).join("\n"),
       [
         "receiver  owed  dead  error",
-        "stock        1    20  Error: POST https://par…",
+        "stock        1    20  Error: POST https://partner.example failed",
         "mail       300     4  -",
       ].join("\n"),
     );
     assert.equal(
-      formatTable(head, some, { width: 45, sentences }).join("\n"),
+      formatTable(head, some, { width: 63, sentences }).join("\n"),
       [
         "receiver  owed  dead",
         "  error",

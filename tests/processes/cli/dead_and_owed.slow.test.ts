@@ -201,9 +201,9 @@ it("prints a table on a terminal, truncating errors to fit", () => {
     },
   ];
   assert.equal(
-    textOf(groups, "dead", now, 90).join("\n"),
+    textOf(groups, "dead", now, 110).join("\n"),
     `receiver       fingerprint  count    first       last  delivery  error
-email.receipt     3f2a9c1e     12  1 d 2 h  1 min 1 s        41  TypeError: timeout after…
+email.receipt     3f2a9c1e     12  1 d 2 h  1 min 1 s        41  TypeError: timeout after 29 ms for order 18
 sms               00000000      1      0 s        0 s        41  -`,
   );
   assert.match(textOf(groups, "dead", now).join("\n"), /TypeError: timeout after 29 ms for order 18\n/);
@@ -211,9 +211,9 @@ sms               00000000      1      0 s        0 s        41  -`,
   assert.equal(textOf([], "orphaned", now).join("\n"), "Nothing orphaned.");
   const failed = groups.map((group, n) => ({ ...group, nextAt: new Date(now + n * 5000) }));
   assert.equal(
-    textOfFailed(failed, now, 90).join("\n"),
+    textOfFailed(failed, now, 110).join("\n"),
     `receiver       fingerprint  count  next try  delivery  error
-email.receipt     3f2a9c1e     12       now        41  TypeError: timeout after 29 ms for…
+email.receipt     3f2a9c1e     12       now        41  TypeError: timeout after 29 ms for order 18
 sms               00000000      1    in 5 s        41  -`,
   );
 });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { attributed, createOutbox, fire, suppressed } from "../../../mod.ts";
+import { timeOfId } from "../../../src/util/uuid.ts";
 import { Noted } from "../../support/cli/apps/function.ts";
 import { app } from "../../support/cli/command.ts";
 import { type Shop, shop } from "../../support/cli/shop.ts";
@@ -45,6 +46,12 @@ describe("the flags that select and pace past events", () => {
 
   it("--include-suppressed adds the suppressed event", async () => {
     assert.deepEqual([await missing("--json"), await missing("--include-suppressed")], [2, 3]);
+  });
+
+  it("backfill says where it starts if --since is earlier, and claims no pruning", async () => {
+    const { stderr } = await given.command("backfill", "--receiver", "note", "--since", "30d", "--dry-run");
+    const start = timeOfId(ids.backdated!).toISOString();
+    assert.equal(stderr, `owed: the backfill starts at ${start}, because no older event is stored`);
   });
 
   it("backfill takes --max-backlog or --no-wait, but not both", async () => {

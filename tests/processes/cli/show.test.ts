@@ -3,6 +3,7 @@ import { it } from "node:test";
 import { consumer, createOutbox, deliverPending, event, fire, handle, receiveMessage, receiver } from "../../../mod.ts";
 import { openStorage } from "../../../src/cli/open_storage.ts";
 import { formatMessageTimeline, formatTimeline } from "../../../src/cli/timeline.ts";
+import type { ShownMessage } from "../../../src/operations/inspect/attempt_history.ts";
 import type { showEvent } from "../../../src/operations/inspect/show.ts";
 import { uuidv7 } from "../../../src/util/uuid.ts";
 import { temporaryFile } from "../../support/databases.ts";
@@ -40,7 +41,7 @@ it("shows an event with or without an application and fails for a missing one", 
   assert.match(JSON.parse(shopPayload!.stdout).payloadWithheld, /not declared here/);
   assert.deepEqual([plain, payload, shop, shopPayload].map((ended) => ended!.code), [0, 0, 0, 0]);
   assert.match(gone!.stderr, /^owed: Cannot show event .* has none with that id/);
-  assert.match(none!.stderr, /Expected the id of an event.*owed show --help$/);
+  assert.match(none!.stderr, /show requires the id of an event or of a delivery.*owed show --help$/);
   assert.deepEqual([gone!.code, none!.code], [3, 2]);
 });
 
@@ -186,7 +187,7 @@ it("prints a repeated error once and counts dropped attempts", () => {
     error,
   }));
   const message = { consumer: "billing", messageId: "m-1", topic: "notes", attempts: 5, lastError: "Error: no" };
-  assert.deepEqual(formatMessageTimeline({ ...message, status: "processed", failures }), [
+  assert.deepEqual(formatMessageTimeline({ ...message, state: "processed", failures } as unknown as ShownMessage), [
     "billing: message m-1 of notes is processed (5 attempts)",
     "1970-01-01 00:00:00.001Z  billing attempt 1 failed after 12 ms on w",
     "                          Error: no",
