@@ -2,14 +2,14 @@ import { type Core, inside } from "../core.ts";
 import type { DeliveryLog, Tx } from "../declaration/context.ts";
 import { type Ambient, ambient, type AmbientTransaction, type Cause, NO_SCOPE } from "../firing/ambient.ts";
 import { type FiringSource, TxScope } from "../firing/transaction.ts";
-import { logger } from "../util/log.ts";
+import { contextLogger } from "../util/log.ts";
 import { type Envelope, inexactHeader } from "../messaging/decode_envelope.ts";
 import { PermanentFailure } from "../retry/control_errors.ts";
 import { rejectTransactionCallback } from "../retry/handler_mistakes.ts";
 import { bindMethods } from "../util/bind_methods.ts";
 import { defineUnloggedFields, loggedFields } from "../util/unlogged_fields.ts";
 
-const log = logger(["consumer"]);
+const log = contextLogger(["consumer"]);
 
 /** A message's metadata. */
 export interface ConsumedMessage {

@@ -1,4 +1,4 @@
-import { type Logger, logger } from "../util/log.ts";
+import { contextLogger, type Logger } from "../util/log.ts";
 import { type Core, inside } from "../core.ts";
 import type { DeliveryContext, Tx } from "../declaration/context.ts";
 import type { Receiver } from "../declaration/receiver.ts";
@@ -70,7 +70,7 @@ export class InlineContext implements DeliveryContext {
   }
 
   get log(): Logger {
-    return logger(["receiver"]).with({ receiver: this.receiverKey, eventId: this.eventId });
+    return contextLogger(["receiver"]).with({ receiver: this.receiverKey, eventId: this.eventId });
   }
 
   /** Runs the receiver with this event as the cause of any event it fires. */

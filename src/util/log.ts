@@ -13,11 +13,16 @@ export { errorType } from "./error_type.ts";
  * does so for this category, warnings and errors are printed to stderr. Records name the current outbox.
  */
 export function logger(category: readonly string[]): Logger {
+  return wrap(getLogger(["owed", ...category]), {}, withProse);
+}
+
+/** Like {@linkcode logger}, for `ctx.log`. The application's values stay out of the template, so sinks can redact them. */
+export function contextLogger(category: readonly string[]): Logger {
   return wrap(getLogger(["owed", ...category]), {});
 }
 
 /** `with` returns a new object, so LogTape's own loggers, which other copies share, are not changed. */
-function wrap(base: Logger, bound: Properties): Logger {
+function wrap(base: Logger, bound: Properties, rewrite?: typeof withProse): Logger {
   const log = base.with(bound);
   for (const level of ["debug", "info", "warn", "error"] as const) {
     const send = log[level] as (...args: unknown[]) => unknown;
@@ -28,11 +33,11 @@ function wrap(base: Logger, bound: Properties): Logger {
       if ((level === "warn" || level === "error") && !isCovered(base)) {
         printRecord(level, String(args[0]), { ...bound, ...args[1] as Properties });
       }
-      if (typeof args[0] === "string") args[0] = withProse(args[0], args[1] as Properties | undefined);
+      if (rewrite && typeof args[0] === "string") args[0] = rewrite(args[0], args[1] as Properties | undefined);
       return send.apply(outbox === undefined ? log : base.with({ ...bound, outbox }), args) as never;
     };
   }
-  return Object.assign(log, { with: (more: Properties) => wrap(base, { ...bound, ...more }) });
+  return Object.assign(log, { with: (more: Properties) => wrap(base, { ...bound, ...more }, rewrite) });
 }
 
 /** The properties that hold a part of a sentence or a command, and not a value such as a name. */
@@ -49,7 +54,9 @@ const PROSE: ReadonlySet<string> = new Set([
 function withProse(template: string, properties: Properties = {}): string {
   return template.replaceAll(/\{(\w+)\}/g, (placeholder, name: string) => {
     const text = PROSE.has(name) && properties[name];
-    return typeof text === "string" && text === escapeControls(text) ? text.replaceAll(/[{}]/g, "$&$&") : placeholder;
+    if (typeof text !== "string" || text !== escapeControls(text)) return placeholder;
+    // LogTape does not unescape a template that has no opening brace.
+    return text.includes("}") && !text.includes("{") ? placeholder : text.replaceAll(/[{}]/g, "$&$&");
   });
 }
 

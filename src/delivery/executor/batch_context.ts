@@ -2,11 +2,11 @@ import type { BatchContext, BatchDelivery } from "../../declaration/batch.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { requireInteger } from "../../util/validation.ts";
-import { type Logger, logger } from "../../util/log.ts";
+import { contextLogger, type Logger } from "../../util/log.ts";
 import type { Attempt } from "../attempt/attempt.ts";
 import { bindMethods } from "../../util/bind_methods.ts";
 
-const log = logger(["receiver"]);
+const log = contextLogger(["receiver"]);
 
 /**
  * The `ctx` of a batch receiver, whose handler gets several deliveries in one call. It combines the contexts of those

@@ -1,4 +1,4 @@
-import { type Logger, logger } from "../../util/log.ts";
+import { contextLogger, type Logger } from "../../util/log.ts";
 import { type Core, inside } from "../../core.ts";
 import type { Tx } from "../../declaration/context.ts";
 import { LeaseLost } from "../../errors.ts";
@@ -23,7 +23,7 @@ import { rejectTransactionCallback } from "../../retry/handler_mistakes.ts";
 import { ReceiverTransaction, type ReceiverTransactionOptions } from "./receiver_transaction.ts";
 import { followAcknowledgement } from "../attempt/blocked_acknowledgements.ts";
 
-const log = logger(["receiver"]);
+const log = contextLogger(["receiver"]);
 
 /**
  * The `ctx` that a durable receiver's handler gets; `DeliveryContext` documents its public members. It exposes the

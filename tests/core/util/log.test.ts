@@ -32,6 +32,7 @@ describe("prose in a log record", () => {
   it("keeps its braces, which are no placeholders", async () => {
     const warning = "set { ssl: { ca }} for {receiver}";
     assert.equal((await logged("{warning}", { warning, receiver: "points" })).message, warning);
+    assert.equal((await logged("{reason}", { reason: "unexpected }" })).message, '"unexpected }"');
   });
 
   it("is quoted if it could forge a line", async () => {

@@ -112,6 +112,16 @@ export const contextCases: Cases = {
     assert.deepEqual([key, delivery, id, attempt, left], ["stock", (await given.row()).id, eventId, 1, 3]);
   },
 
+  "the logger keeps the application's values out of its template, where no sink could redact them": async (given) => {
+    const template = "refund: {reason} {{reason}}";
+    const note = (_: unknown, { log }: Pick<DeliveryContext, "log">) => log.info(template, { reason: "illness" });
+    const outbox = given.outbox([onOrder("durable", note), onOrder("inline", note, { mode: "inline" })]);
+    await given.fire(outbox, order());
+    await deliverPending(outbox);
+    const lines = given.logs.records.filter((record) => record.category[1] === "receiver");
+    assert.deepEqual(lines.map(({ rawMessage }) => rawMessage), [template, template]);
+  },
+
   "is unusable after the receiver returns": async (given) => {
     let kept: DeliveryContext | undefined;
     const outbox = given.outbox([onOrder("stock", (_, ctx) => void (kept = ctx))], { events: [StockReserved] });
