@@ -5,7 +5,7 @@
 import type { Core } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import { ownTransaction } from "../../firing/own_transaction.ts";
-import { LISTING } from "../../storage/contract/applications.ts";
+import { listingRecords } from "../../storage/contract/applications.ts";
 import type { NewDelivery } from "../../storage/contract/records.ts";
 import { CANCEL_REQUEST_KEY, type CancelRequest, isRoutingKey } from "../../storage/contract/routing.ts";
 import { type UnroutedEvent, type UnroutedFilter, unroutedQueries } from "./unrouted_queries.ts";
@@ -49,7 +49,7 @@ export async function requestsFor(
 
 /**
  * Returns a test of whether a receiver may get an event. If this process does not list the receiver, it may get any.
- * But a cancellation that names no events would then reach all that wait, so it goes by what relays have listed.
+ * But a cancellation that names no events would then reach all that wait, so it goes by the stored listings.
  */
 async function listenerTest(
   { registry, storage }: Pick<Core, "storage" | "registry">,
@@ -60,7 +60,7 @@ async function listenerTest(
   // The read needs a connection, and the caller's transaction may hold the only one.
   const records = namesEvents || within ? [] : await storage.queries(applicationQueries).declarations();
   const listings = Map.groupBy(
-    records.filter(({ kind }) => kind === LISTING).map(({ definition }): StoredListing => JSON.parse(definition)),
+    listingRecords(records).map(({ definition }): StoredListing => JSON.parse(definition)),
     ({ receiverKey }) => receiverKey,
   );
   return (receiverKey, name) => {

@@ -6,7 +6,7 @@ import type { AppSetup, OutboxSetup } from "../../core.ts";
 import {
   type Declaration,
   type DeclarationRecord,
-  LISTING,
+  listingRecords,
   type Profile,
 } from "../../storage/contract/applications.ts";
 import type { ExpectedEvents } from "./queries.ts";
@@ -177,7 +177,7 @@ function storedListings(
   records: readonly DeclarationRecord[],
   app: string,
 ): { record: DeclarationRecord; stored: StoredListing }[] {
-  return records.filter((record) => record.app === app && record.kind === LISTING)
+  return listingRecords(records).filter((record) => record.app === app)
     .map((record) => ({ record, stored: JSON.parse(record.definition) }));
 }
 

@@ -27,12 +27,17 @@ export interface DeclarationRecord extends Declaration {
 }
 
 /**
- * The names of the events for which some application lists a durable receiver. Ignores a name whose processes only
- * fire, because only a relay or pass ends the listing of a removed receiver.
+ * The listings among stored declarations. Ignores a name whose processes only fire, because only a relay or pass ends
+ * the listing of a removed receiver.
  */
-export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
+export function listingRecords(records: readonly DeclarationRecord[]): DeclarationRecord[] {
   const delivering = new Set(records.filter(({ kind }) => kind === "delivers").map(({ app }) => app));
-  const listings = records.filter(({ app, kind }) => kind === LISTING && delivering.has(app))
+  return records.filter(({ app, kind }) => kind === LISTING && delivering.has(app));
+}
+
+/** The names of the events for which some application lists a durable receiver. */
+export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
+  const listings = listingRecords(records)
     .map(({ definition }): { eventName: string; hasEnded?: true } => JSON.parse(definition));
   return new Set(listings.filter(({ hasEnded }) => !hasEnded).map(({ eventName }) => eventName));
 }

@@ -79,6 +79,17 @@ export const missedEventCases: Cases = {
     assert.deepEqual(await gaps(web), ["points missed 1"]);
   }),
 
+  "a rollback leaves no gap under a name whose processes only fire": inShop(async (shop) => {
+    const old = await shop.worker([mail], { app: "worker" });
+    await shop.fire(shop.process([mail, points], { app: "web" }), 1);
+    await shop.fire(shop.process([mail], { app: "web" }), 2);
+    await shop.pass(old, { hours: 12 });
+    const worker = await shop.worker([mail, points], { app: "worker" });
+    const web = shop.process([mail, points], { app: "web" });
+    await shop.fire(web, 1);
+    assert.deepEqual([await gaps(worker), await gaps(web)], [[], []]);
+  }),
+
   "a gap fails the check until a day after its last event, unless it is in doubt": inShop(async (shop) => {
     const worker = await shop.worker([mail, points]);
     const oldWeb = shop.process([mail]);
