@@ -5,7 +5,7 @@
 import type { AppSetup, OutboxSetup } from "../../core.ts";
 import { REDACTED } from "../../declaration/redact.ts";
 import { markForeignNumbers, parsePayload } from "../../declaration/stored_payload.ts";
-import { identifierMaskOf, type Mask, valuesIn } from "../../retry/private_values.ts";
+import { identifierMaskOf, type Mask, privateValuesOf, valuesIn } from "../../retry/private_values.ts";
 import { deliveryQueries, type ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
 import type { InboxMessage, KeptMessage } from "../../storage/contract/inbox.ts";
@@ -25,8 +25,10 @@ import { PrivateEvents } from "./private_events.ts";
 import {
   decodedPayloadOf,
   decodesForeignFields,
+  eventsOfTopic,
   messagePayload,
   payloadOf,
+  sentPayloadOf,
   type ShownPayload,
 } from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
@@ -203,16 +205,29 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
 }
 
 function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
-  // The key may hold a private value that the consumer's `decode` has dropped.
+  // Nothing says where the consumer's `decode` has put those fields.
   if (decodesForeignFields(core, message)) return HIDE_ALL;
   const decoded = decodedPayloadOf(core, message);
-  return decoded ? maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields)) : HIDE_ALL;
+  if (decoded === undefined) return HIDE_ALL;
+  return maskOfPayload(
+    decoded.payload,
+    messagePayload(core, message, hasUnknownFields),
+    sentPrivateValues(core, message),
+  );
+}
+
+/** The private values in a message's body, which its consumer's `decode` may drop or change. */
+function sentPrivateValues(core: AppSetup, message: KeptMessage): string[] {
+  const sent = core.consumers.get(message.consumer)?.decodeStored && sentPayloadOf(core, message);
+  if (!sent) return [];
+  return eventsOfTopic(core, message.topic).flatMap((event) => privateValuesOf(event, sent.payload, sent.version));
 }
 
 /** Hides each value that a payload holds more often than it shows. A withheld payload shows none. */
-function maskOfPayload(stored: unknown, shown: ShownPayload): Mask {
+function maskOfPayload(stored: unknown, shown: ShownPayload, alsoHidden: readonly string[] = []): Mask {
   // The payload was erased, or its fields cannot be told apart.
   if (typeof stored !== "object" || stored === null || ArrayBuffer.isView(stored)) return HIDE_ALL;
   const visible = Map.groupBy("value" in shown ? valuesIn(shown.value) : [], (value) => value);
-  return identifierMaskOf(valuesIn(stored).filter((value) => visible.get(value)?.pop() === undefined));
+  const hidden = valuesIn(stored).filter((value) => visible.get(value)?.pop() === undefined);
+  return identifierMaskOf([...hidden, ...alsoHidden]);
 }

@@ -38,14 +38,16 @@ export class PrivateEvents {
   }
 
   /**
-   * Whether another process has recorded private fields for a message's topic that cannot be found from here. As for an
-   * event, a declaration here has the last word, if it is that of the message's own consumer.
+   * Whether another process has recorded private fields for a message's topic that cannot be found from here. If the
+   * message's consumer is listed here, an event that has private fields here replaces the records of its name.
    */
   async hasUnknownFields({ consumer, topic }: Message): Promise<boolean> {
-    if (this.#core.consumers.get(consumer)?.events.has(topic)) return false;
+    const isListed = this.#core.consumers.get(consumer)?.events.has(topic);
+    const replacing = isListed ? eventsOfTopic(this.#core, topic).filter((event) => event.private.length > 0) : [];
     const known = this.#pathsOf(topic);
     return privateEventsIn(await this.#declarations()).some(({ name, topics, paths, hasDecoder }) =>
-      (name === topic || topics.includes(topic)) && (hasDecoder || !paths.every((path) => known.includes(path)))
+      (name === topic || topics.includes(topic)) && !replacing.some((event) => event.name === name) &&
+      (hasDecoder && !isListed || !paths.every((path) => known.includes(path)))
     );
   }
 

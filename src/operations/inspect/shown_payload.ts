@@ -85,14 +85,19 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
 
 /** A stored message's payload as its handler gets it, before any upgrade. Undefined if it is unreadable. */
 export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
-  const { consumer, topic, messageId: id, key, headers, body } = message;
-  const decodeStored = core.consumers.get(consumer)?.decodeStored;
+  const decodeStored = core.consumers.get(message.consumer)?.decodeStored;
   try {
     // A consumer's `decode` may rename a private field.
     if (decodeStored) return decodeStored(message);
   } catch {
     return undefined;
   }
+  return sentPayloadOf(core, message);
+}
+
+/** A stored message's payload as it was sent, without a consumer's `decode`. Undefined if it is unreadable. */
+export function sentPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
+  const { topic, messageId: id, key, headers, body } = message;
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   return isUnreadable(envelope) ? undefined : envelope;
 }

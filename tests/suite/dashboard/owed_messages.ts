@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
   consumer,
+  deliverPending,
   event,
   handle,
   type Outbox,
@@ -18,6 +19,7 @@ import { discardOwedMessages, retryMessages } from "../../../src/operations/mess
 import { fingerprintOf } from "../../../src/operations/shared/fingerprint.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
 import { ManualClock, testOutbox } from "../../../src/testing/mod.ts";
+import { backgroundWork } from "../../support/relay.ts";
 import { type Backend, openBackend } from "./backends.ts";
 import { beginOutside, crmOf, EMAIL, rowOf } from "./consumer_fixture.ts";
 import { clientOf, openForm, openShop, Placed } from "./fixture.ts";
@@ -171,6 +173,34 @@ export function owedMessageTests(backend: Backend): void {
         assert.match(page, /Parked .* Key \[private].* Payload Withheld: .*decode/, name);
         assert.doesNotMatch(page, /secret/, name);
       }
+    });
+
+    it("masks a key that holds a private value which the consumer's decode has dropped", async () => {
+      await using shop = await openShop(backend, []);
+      const Paid = event<{ card?: string }>("order.paid", { private: ["card"] });
+      const handlers = { [Paid.name]: handle(Paid, () => Promise.reject(DOWN)) };
+      const drops = consumer("drops", { outbox: shop.outbox, handlers, decode: () => ({ payload: {} }) });
+      const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { card: "secret" } }));
+      await receiveMessage(drops, { topic: Paid.name, id: "m1", key: "user-secret", headers: {}, body });
+      assert.match((await showMessage(shop.outbox, "m1"))[0]!.key!, /^user-\[private]#key:/);
+    });
+
+    it("withholds a payload whose private fields only a publisher in another process declares", async () => {
+      await using shop = await openShop(backend, []);
+      const Paid = event<{ card: string }>("order.paid", { private: ["card"] });
+      await using publisher = testOutbox({
+        storage: shop.outbox.storage,
+        receivers: [receiver(Paid, "log", () => {})],
+      });
+      await deliverPending(publisher);
+      await backgroundWork(publisher);
+      const handlers = { [Paid.name]: handle(event(Paid.name), () => Promise.reject(DOWN)) };
+      const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { card: "secret" } }));
+      const message = { topic: Paid.name, id: "m1", key: "user-secret", headers: {}, body };
+      await receiveMessage(consumer("audit", { outbox: shop.outbox, handlers }), message);
+      const page = await shop.read("message&id=m1");
+      assert.match(page, /Payload Withheld: another process/);
+      assert.doesNotMatch(page, /secret/);
     });
   });
 
