@@ -82,16 +82,15 @@ function parse(args: string[]): RunnerOptions {
     console.log(USAGE);
     process.exit(0);
   }
-  const suite = SUITES.find((name) => name === (values.suite ?? "core"));
-  if (suite === undefined) throw new Error(`No suite is called "${values.suite}"`);
+  const suites = (values.suite ?? "core").split(",").map(suiteNamed);
   const runtimes = (["deno", "bun", "node"] as const).filter((runtime) => values[runtime]);
   if (runtimes.length > 1) throw new Error("Choose one of --deno, --bun and --node, or use --all");
   const withSlow = values.slow || values.all || paths.length > 0 || values.filter !== undefined;
-  const isDivided = suite === "core" && !withSlow && runtimes.length === 0;
+  const isDivided = suites.includes("core") && suites.length === 1 && !withSlow && runtimes.length === 0;
   const [part, another] = (["rest", "plain"] as const).filter((name) => values[name]);
   if (part && (another || !isDivided)) throw new Error(`Use --${part} alone, as in: deno task test --${part}`);
   return {
-    suites: values.suite === undefined && paths.length > 0 ? SUITES : [suite],
+    suites: values.suite === undefined && paths.length > 0 ? SUITES : suites,
     paths,
     filter: values.filter,
     runtimes: runtimes[0] ?? (values.all ? "all" : "usual"),
@@ -111,6 +110,12 @@ function parse(args: string[]): RunnerOptions {
     })),
     verbose: values.verbose,
   };
+}
+
+function suiteNamed(name: string): Suite {
+  const suite = SUITES.find((suite) => suite === name);
+  if (suite === undefined) throw new Error(`No suite is called "${name}"`);
+  return suite;
 }
 
 function versionsOf(option: string, list: string | undefined): string[] | undefined {

@@ -53,6 +53,12 @@ describe("test selection", () => {
     assert.deepEqual([...planned("bun"), ...planned("bun", "--rest")].sort(), core);
   });
 
+  it("runs every other suite but the frameworks in test:servers", () => {
+    const { command } = JSON.parse(readText("deno.json")).tasks["test:servers"];
+    const { suites } = readRunnerOptions([command.split(" ").at(-1)]);
+    assert.deepEqual(SUITES.filter((suite) => !suites.includes(suite)), ["core", "frameworks"]);
+  });
+
   it("runs every suite whole before a release", () => {
     const release = /^release_tasks=\((.+?)\)/ms.exec(readText(".ci/run"))![1]!;
     const tasks = SUITES.map((suite) => suite === "core" ? "test" : `test:${suite}`);
