@@ -26,7 +26,7 @@ const options = readRunnerOptions(process.argv.slice(2));
 Object.assign(process.env, options.brokerVersions);
 
 // Most tests wait most of the time: for a server, a lease, a process.
-const workers = 2 * availableParallelism();
+const workers = 2 * availableParallelism() + 1;
 // Deno has no per-test timeout, so limit each process. The limit only ends a hang: most of core in one process can
 // take over 20 minutes on a slow machine.
 const timeoutMinutes = 40 * (options.postgresVersions?.length ?? 1);
