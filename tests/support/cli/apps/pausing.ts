@@ -12,7 +12,7 @@ const block = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(
 /** Blocks the thread, so that the command must still yield by itself to notice a signal. */
 function pause<R>(result: R): R {
   while (!existsSync(process.env.RESUME_FILE!)) block(5);
-  // Deno receives signals on another thread, which a busy machine can hold up for several quick batches.
+  // Makes every batch long enough that the command yields after it.
   block(500);
   return result;
 }
