@@ -118,12 +118,9 @@ export function unreadable({ reason, error }: Pick<Unreadable, "reason" | "error
 
 /** A payload that the handler's declaration refuses waits for another release, like a delivery's, and is then dead. */
 export async function mismatched(attempt: InboxAttempt, error: unknown): Promise<FailureSettlement> {
-  const { consumer: { name, storage, clock }, parked, ageMs } = attempt;
+  const { consumer: { storage, clock }, parked, ageMs } = attempt;
   const waitedMs = parked && await rejectedForMs(
-    async () => {
-      const histories = await storage.queries(attemptHistoryQueries).ofMessage(parked.messageId);
-      return histories.find(({ consumer }) => consumer === name)?.failures;
-    },
+    () => storage.queries(attemptHistoryQueries).ofInboxRow(parked.fence.id),
     Number(nowOf(clock) / 1000n),
     ageMs,
   );

@@ -147,12 +147,12 @@ export class Metrics {
     for (const { listing, count } of gaps) missed.inc({ receiver: listing.receiverKey }, count);
   }
 
-  #setInboxGauges({ inboxes: health, consumersSeen: seen }: GaugeSnapshot): void {
+  #setInboxGauges({ inboxes: counts, consumersSeen: seen }: GaugeSnapshot): void {
     const { inboxes, consumerSeen } = this.#instruments;
-    for (const { consumer, ...counts } of health) {
-      for (const [state, gauge] of Object.entries(inboxes)) {
-        gauge.set({ consumer }, counts[state as keyof typeof inboxes]);
-      }
+    for (const { consumer, parked, waiting, dead, gap } of counts) {
+      inboxes.parked.set({ consumer }, parked + waiting);
+      inboxes.dead.set({ consumer }, dead);
+      inboxes.gaps.set({ consumer }, gap);
     }
     for (const { consumer, topic, version, lastSeen } of seen) {
       consumerSeen.set({ consumer, topic, version }, Number(lastSeen / 1_000_000n));

@@ -25,7 +25,7 @@ export const status: Command = defineCommand("status", parser, {
   description: message`Counts deliveries that are owed (due or running), failed (to be retried; "failing" in JSON), \
 scheduled, claimed (under a live lease), \
 lapsed (lease expired), dead (out of attempts) and orphaned (receiver not registered). Also shows pauses, blocked ordering \
-keys, the age of the oldest owed delivery, and consumers' parked and dead messages. Prints a table on a terminal, JSON otherwise.`,
+keys, the age of the oldest owed delivery, and consumers' unprocessed messages. Prints a table on a terminal, JSON otherwise.`,
   footer: exampleFooter(
     ["owed status ./shop/outbox.ts", "a table"],
     ["owed status ./shop/outbox.ts | jq .oldestOwedAgeSeconds", "a number to alert on"],
@@ -81,9 +81,12 @@ export function textOf(status: OutboxStatus, now: number, width?: number): strin
 function consumersText(consumers: OutboxStatus["consumers"], width: number | undefined): string[] {
   if (consumers === null) return ["Consumers' messages are not counted, because this role may not read their tables."];
   if (consumers.length === 0) return [];
-  const rows = consumers.map(({ consumer, parked, dead, gaps }) => [consumer, ...[parked, dead, gaps].map(String)]);
+  const rows = consumers.map(({ consumer, parked, waiting, claimed, dead, gap }) => [
+    consumer,
+    ...[parked, waiting, claimed, dead, gap].map(String),
+  ]);
   const notes = consumers.flatMap(blockedMessagesIn);
-  const table = formatTable(["consumer", "parked", "dead", "gaps"], rows, { width, pasted: [0] });
+  const table = formatTable(["consumer", "parked", "waiting", "claimed", "dead", "gaps"], rows, { width, pasted: [0] });
   return notes.length === 0 ? table : [...table, "", ...notes];
 }
 

@@ -1,6 +1,5 @@
 import type { OutboxSetup } from "../../core.ts";
 import { OTHER_RELEASE_HINT } from "../../retry/version_skew.ts";
-import type { ConsumerHealthRecord } from "../monitor/queries.ts";
 import { MAX_LISTED_KEYS } from "../monitor/health.ts";
 import { type InboxStatus, inboxStatuses } from "../monitor/inboxes.ts";
 import { messageQueries, type ParkedMessages } from "../messages/queries.ts";
@@ -16,7 +15,7 @@ export async function messageFindings(core: OutboxSetup, now: Instant): Promise<
     : [];
   return [
     ...inboxes.filter(({ dead }) => dead > 0).map(deadFinding),
-    ...inboxes.filter(({ gaps }) => gaps > 0).map(gapFinding),
+    ...inboxes.filter(({ gap }) => gap > 0).map(gapFinding),
     ...inboxes.filter(({ blocking }) => blocking.length > 0).map(blockedFinding),
     ...parked.filter(({ unhandled }) => unhandled > 0).map(releaseFinding),
     ...overdueFindings(parked, now),
@@ -34,7 +33,7 @@ function blockedFinding({ consumer, blocking }: InboxStatus): Finding {
   };
 }
 
-function deadFinding({ consumer, dead }: ConsumerHealthRecord): Finding {
+function deadFinding({ consumer, dead }: InboxStatus): Finding {
   const own = ["--consumer", consumer] as const;
   return {
     id: "W012",
@@ -45,11 +44,11 @@ function deadFinding({ consumer, dead }: ConsumerHealthRecord): Finding {
   };
 }
 
-function gapFinding({ consumer, gaps }: ConsumerHealthRecord): Finding {
+function gapFinding({ consumer, gap }: InboxStatus): Finding {
   return {
     id: "W012",
     level: "info",
-    what: `consumer "${consumer}" has ${countOf(gaps, "message")} whose work began, but has no recorded outcome`,
+    what: `consumer "${consumer}" has ${countOf(gap, "message")} whose work began, but has no recorded outcome`,
     hint: `List them with \`${owedCommand("messages reconcile", ["--consumer", consumer], "--dry-run")}\`. ` +
       "Without --dry-run, it runs their handlers again, which repeats any work that was done",
   };

@@ -84,7 +84,10 @@ export function inboxQueries(runner: Runner) {
       });
     },
 
-    /** Counts each consumer's owed and dead messages. Omits consumers with none, and sorts the others by name. */
+    /**
+     * Counts each consumer's owed and dead messages. Omits consumers with none, and sorts the others by name. Reads no
+     * completed inbox row.
+     */
     count(filter: Omit<MessageFilter, "limit">, now?: Instant): Promise<MessageCounts[]> {
       const countOf = (state: OwedState): Sql => countIf(hasState(db, state, now)).expression;
       return reader.rows({

@@ -1,12 +1,12 @@
 import type { OutboxSetup } from "../../core.ts";
 import { rejectionScope } from "../../storage/connection/errors.ts";
-import { type ConsumerHealthRecord, monitorQueries } from "./queries.ts";
+import { inboxQueries, type MessageCounts } from "../messages/inbox_queries.ts";
 import type { Instant } from "../../util/instant.ts";
 import { type BlockingMessage, blockingMessages } from "../messages/unblock_messages.ts";
 import { MAX_LISTED_KEYS } from "./health.ts";
 
 /** One consumer's unprocessed messages. */
-export interface InboxStatus extends ConsumerHealthRecord {
+export interface InboxStatus extends MessageCounts {
   /** Up to ten messages for which later ones of their key wait, the oldest first. */
   readonly blocking: readonly BlockingMessage[];
 }
@@ -15,8 +15,8 @@ export interface InboxStatus extends ConsumerHealthRecord {
 export async function inboxStatuses(core: OutboxSetup, now: Instant | undefined): Promise<InboxStatus[] | null> {
   try {
     const statuses: InboxStatus[] = [];
-    for (const inbox of await core.storage.queries(monitorQueries).inboxHealth(now)) {
-      const blocking = inbox.parked > 0 ? await blockingMessages(core, inbox.consumer, MAX_LISTED_KEYS, now) : [];
+    for (const inbox of await core.storage.queries(inboxQueries).count({}, now)) {
+      const blocking = inbox.waiting > 0 ? await blockingMessages(core, inbox.consumer, MAX_LISTED_KEYS, now) : [];
       statuses.push({ ...inbox, blocking });
     }
     return statuses;

@@ -1,10 +1,11 @@
 // Read-only queries behind the readiness probe and the metrics endpoint.
 import type { OutboxSetup } from "../../core.ts";
-import { type ConsumerHealthRecord, type HealthRecord, monitorQueries, type SeenConsumer } from "./queries.ts";
+import { type HealthRecord, monitorQueries, type SeenConsumer } from "./queries.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import type { Migration } from "../../storage/contract/storage.ts";
 import type { Instant } from "../../util/instant.ts";
 import { blockedKeys } from "./health.ts";
+import { inboxQueries, type MessageCounts } from "../messages/inbox_queries.ts";
 import { activePauses, type Pause } from "../pause.ts";
 import { liveRelays } from "./workers.ts";
 import { type Gap, MissedEventSearch } from "../missed/search.ts";
@@ -28,7 +29,7 @@ export interface GaugeSnapshot {
   readonly servingRelays: readonly ServingRelays[];
   /** As a relay or pass last saved them. */
   readonly gaps: readonly Gap[];
-  readonly inboxes: readonly ConsumerHealthRecord[];
+  readonly inboxes: readonly MessageCounts[];
   readonly consumersSeen: readonly SeenConsumer[];
 }
 
@@ -42,7 +43,7 @@ export async function gaugeSnapshot(core: OutboxSetup): Promise<GaugeSnapshot> {
     pauses: await activePauses(core),
     servingRelays: await servingRelays(core),
     gaps: (await MissedEventSearch.load(core)).gaps,
-    inboxes: await storage.queries(monitorQueries).inboxHealth(clock.now()),
+    inboxes: await storage.queries(inboxQueries).count({}, clock.now()),
     consumersSeen: await storage.queries(monitorQueries).seenConsumers(),
   };
 }

@@ -5,7 +5,7 @@ import { Reader } from "../../storage/sql/reader.ts";
 import { targetDigest } from "../../storage/contract/keys.ts";
 import { type Sql, sql } from "../../storage/sql/template.ts";
 import { countIf, instant, integer, nullable, text } from "../../storage/sql/columns.ts";
-import { dueSince, isGap, isScheduled } from "../../storage/sql/fragments.ts";
+import { dueSince, isScheduled } from "../../storage/sql/fragments.ts";
 import type { BlockedKeys } from "../../storage/contract/ordered.ts";
 import type { Dialect } from "../../storage/sql/dialect.ts";
 
@@ -21,18 +21,6 @@ export interface SeenConsumer {
   readonly version: number;
   /** When it was last announced. */
   readonly lastSeen: Instant;
-}
-
-/** One consumer's backlog and failure counts. */
-export interface ConsumerHealthRecord {
-  /** The consumer's name. */
-  readonly consumer: string;
-  /** Messages that await a retry, or wait for an earlier one of their key. */
-  readonly parked: number;
-  /** Dead messages. */
-  readonly dead: number;
-  /** Claimed messages whose lease has lapsed. */
-  readonly gaps: number;
 }
 
 /** Backlog and failure counts, overall and per receiver. */
@@ -151,39 +139,6 @@ export function monitorQueries(runner: Runner) {
           topic: text("seen.topic"),
           version: integer("seen.version"),
           lastSeen: instant("seen.last_seen"),
-        },
-      });
-    },
-
-    /**
-     * Counts per consumer, ordered by name. Omits consumers whose counts are all zero.
-     *
-     * Reads no completed inbox row.
-     */
-    async inboxHealth(now?: Instant): Promise<ConsumerHealthRecord[]> {
-      return await new Reader(runner, "read the consumers' health").rows({
-        sql: (columns) =>
-          sql`
-          select ${columns}
-          from (
-            select message.consumer,
-              count(case when message.status = 'parked' then 1 end) as parked,
-              0 as dead,
-              count(case when ${isGap(db, "message", now)} then 1 end) as gaps
-            from ${db.owedMessages}
-            group by message.consumer
-            union all
-            select message.consumer, 0 as parked, count(*) as dead, 0 as gaps
-            from ${db.table("dead_messages")} message
-            group by message.consumer
-          ) counts
-          group by counts.consumer
-          order by ${db.bytewise("counts.consumer")}`,
-        columns: {
-          consumer: text("counts.consumer"),
-          parked: integer("sum(counts.parked)"),
-          dead: integer("sum(counts.dead)"),
-          gaps: integer("sum(counts.gaps)"),
         },
       });
     },

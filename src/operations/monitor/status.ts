@@ -16,7 +16,7 @@ export interface OutboxStatus extends OutboxHealth {
   readonly failing: number;
   readonly receivers: readonly ReceiverStatus[];
   readonly pauses: readonly Pause[];
-  /** The consumers with parked or dead messages. Null if the role may not read their tables. */
+  /** The consumers with unprocessed messages. Null if the role may not read their tables. */
   readonly consumers: readonly InboxStatus[] | null;
 }
 

@@ -29,7 +29,7 @@ import { waitFor } from "../../support/wait_for.ts";
 import { consumeNumbers } from "../consume_numbers.ts";
 import { brokerSuite, message, send, worker } from "../suite.ts";
 import { awsError, AwsFixture, clientsAt, intercept } from "./fixture.ts";
-import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { inboxQueries } from "../../../src/operations/messages/inbox_queries.ts";
 import { messageOrderQueries } from "../../../src/storage/sql/queries/message_order.ts";
 
 const moto = await startMoto();
@@ -505,7 +505,7 @@ describe("consuming from SQS", { skip }, () => {
     );
     const counts = await runUntil(
       older,
-      async () => (await storage.queries(monitorQueries).inboxHealth())[0]?.parked === 1,
+      async () => (await storage.queries(inboxQueries).count({}))[0]?.parked === 1,
     );
     assert.equal(counts.ignored, 0);
     const [parked] = await backendOf(storage).inbox.find("billing", [id]);

@@ -152,12 +152,12 @@ it("the health is a table on a terminal", () => {
     error: null,
     receivedAt: since,
   };
-  const consumers = [{ consumer: "crm", parked: 3, dead: 1, gaps: 0, blocking: [blocker] }];
+  const consumers = [{ consumer: "crm", parked: 3, waiting: 2, claimed: 4, dead: 1, gap: 0, blocking: [blocker] }];
   assert.deepEqual(textOf({ ...none, receivers: [], consumers }, 0), [
     "No delivery is owed.",
     "",
-    "consumer  parked  dead  gaps",
-    "crm            3     1     0",
+    "consumer  parked  waiting  claimed  dead  gaps",
+    "crm            3        2        4     1     0",
     "",
     "crm is blocked at 'user 1' (2 waiting). See why:",
     "  owed messages unblock PATH/TO/outbox.ts --consumer crm --dry-run",

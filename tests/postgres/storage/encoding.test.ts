@@ -46,8 +46,8 @@ describe("an error text that the database encoding cannot represent", () => {
       });
       const dead = { kind: "dead", counted: true, reason: "unparseable", error: "Error: 雪", failure } as const;
       assert.equal(await storage.inbox.settle(parked!.fence, dead), true);
-      const [history] = await storage.queries(attemptHistoryQueries).ofMessage("1");
-      assert.deepEqual(history!.failures.map(({ error }) => error.message), ["?", "?"]);
+      const history = await storage.queries(attemptHistoryQueries).ofInboxRow(parked!.fence.id);
+      assert.deepEqual(history.map(({ error }) => error.message), ["?", "?"]);
 
       const rows = await storage.findDeliveries({});
       const ends = rows.map(({ status, lastError }) => `${status} ${lastError}`);

@@ -105,14 +105,14 @@ for (const [name, open] of Object.entries(places)) {
       const { consumers } = JSON.parse((await shop.status()).stdout) as { consumers: InboxStatus[] };
       assert.deepEqual(
         consumers.map((
-          { consumer, parked, dead, blocking },
-        ) => [consumer, parked, dead, blocking.map(({ key }) => key)]),
-        [["billing", 0, 3, []], ["crm", 3, 0, ["user 17"]]],
+          { consumer, parked, waiting, dead, blocking },
+        ) => [consumer, parked, waiting, dead, blocking.map(({ key }) => key)]),
+        [["billing", 0, 0, 3, []], ["crm", 1, 2, 0, ["user 17"]]],
       );
       const text = textOf(await outboxStatus(createOutbox({ storage: shop.storage, receivers: [] })), Date.now()).join(
         "\n",
       );
-      assert.match(text, /^crm +3 +0 +0$/m);
+      assert.match(text, /^crm +1 +2 +0 +0 +0$/m);
       assert.match(text, /crm is blocked at 'user 17' \(2 waiting\)/);
 
       const preview = await shop.json("unblock", "--dry-run");

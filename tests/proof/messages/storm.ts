@@ -12,7 +12,7 @@ import type { BackendName } from "../backends.ts";
 import { Random } from "../random.ts";
 import { consumers, outbox as bind, run, type Step } from "./app.ts";
 import { backendOf } from "../../../src/storage/contract/backend.ts";
-import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { inboxQueries } from "../../../src/operations/messages/inbox_queries.ts";
 
 const KEYS = ["a", "b", "c", "d"];
 const CREATE_EFFECTS = "create table effects (consumer varchar(20), name varchar(20), step integer, earlier integer)";
@@ -86,7 +86,7 @@ export async function messageStorm(kind: BackendName, { seed, kills }: { seed: n
   await Promise.all([kill(0), kill(1)]);
 
   const violations: string[] = [];
-  const unprocessed = () => backendOf(outbox.storage).queries(monitorQueries).inboxHealth();
+  const unprocessed = () => backendOf(outbox.storage).queries(inboxQueries).count({});
   await waitFor(async () => (await reconcileMessages(outbox), (await unprocessed()).length === 0), {
     what: "the relays to process every message",
     everyMs: 200,

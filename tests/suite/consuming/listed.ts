@@ -250,7 +250,7 @@ export const listedCases: Cases = {
     await receiveMessage(billing(given, failingOnce(), { retry: { maxAttempts: 1 } }), message());
     await parkDue(given, 2);
     assert.deepEqual((await outboxStatus(outbox)).consumers, [
-      { consumer: "billing", parked: 2, dead: 1, gaps: 0, blocking: [] },
+      { consumer: "billing", parked: 2, waiting: 0, claimed: 0, dead: 1, gap: 0, blocking: [] },
     ]);
     const warnings = (await checkOutbox(outbox)).filter(({ id, level }) => id === "W012" && level === "warning");
     assert.match(

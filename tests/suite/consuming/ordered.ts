@@ -18,6 +18,7 @@ import { again, billing, type Cases, comeDue, type Given, lapse, states, upTo, w
 import { message, OrderPlaced, OrderShipped } from "./samples.ts";
 import { Source } from "./source.ts";
 import { done, quick, start } from "./worker.ts";
+import { patientHealthApp } from "../../support/health_app.ts";
 
 const step = (order_id: number, key: string | null = "order-88") => message({ key, payload: { order_id } });
 
@@ -228,12 +229,14 @@ export const orderedCases: Cases = {
     assert.deepEqual(log, ["retried 0", "end 2", "end 1"]);
   },
 
-  "the status and the check show a blocked key": async (given) => {
+  "the status, the metrics and the check show a blocked key": async (given) => {
     const outbox = given.outbox([]);
     const { one } = await blocked(given);
     await receiveMessage(one, step(1, "nothing waits here"));
     const { blocking, ...counts } = (await outboxStatus(outbox)).consumers![0]!;
-    assert.deepEqual(counts, { consumer: "billing", parked: 4, dead: 0, gaps: 0 });
+    assert.deepEqual(counts, { consumer: "billing", parked: 2, waiting: 2, claimed: 0, dead: 0, gap: 0 });
+    const metrics = await (await patientHealthApp(outbox).request("/metrics")).text();
+    assert.match(metrics, /^owed_messages_parked\{consumer="billing"\} 4$/m);
     assert.equal(blocking.length, 1);
     assert.partialDeepStrictEqual(blocking[0], { key: "order-88", waiting: 2, error: "Error: no luck" });
     const findings = (await checkOutbox(outbox)).filter(({ what }) => what.startsWith("consumer"));

@@ -5,7 +5,7 @@ import { again, billing, type Cases, comeDue, dead, inbox, lapse, noting, reject
 import { message } from "./samples.ts";
 import { Preview } from "../../../src/operations/shared/preview.ts";
 import { messageQueries } from "../../../src/operations/messages/queries.ts";
-import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { inboxQueries } from "../../../src/operations/messages/inbox_queries.ts";
 
 const outside = { site: "outside" } as const;
 
@@ -70,7 +70,7 @@ export const outsideCases: Cases = {
       "order-88",
     ]]);
     assert.deepEqual(
-      (await given.storage.queries(monitorQueries).inboxHealth()).map(({ gaps, parked }) => [gaps, parked]),
+      (await given.storage.queries(inboxQueries).count({})).map(({ gap, parked }) => [gap, parked]),
       [[1, 0]],
     );
     assert.equal((await reconcileMessages(outbox, { consumers: ["search"] })).reconciled, 0);
@@ -93,7 +93,7 @@ export const outsideCases: Cases = {
     await lapse(given);
     assert.deepEqual(await reconcileMessages(outbox, preview.options), result);
     assert.deepEqual(
-      (await given.storage.queries(monitorQueries).inboxHealth()).map(({ gaps, parked }) => [gaps, parked]),
+      (await given.storage.queries(inboxQueries).count({})).map(({ gap, parked }) => [gap, parked]),
       [[1, 1]],
     );
   },

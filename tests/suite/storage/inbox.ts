@@ -6,6 +6,7 @@ import type { Cases, Given } from "./given.ts";
 import { aMessage, range } from "./samples.ts";
 import { messageQueries } from "../../../src/operations/messages/queries.ts";
 import { monitorQueries } from "../../../src/operations/monitor/queries.ts";
+import { inboxQueries } from "../../../src/operations/messages/inbox_queries.ts";
 
 const CLAIM = { consumer: "billing", worker: "w", leaseMs: 60_000, limit: 10, outside: false };
 const NOW: Parking = { attempts: 1, maxAttempts: 5, wait: { ms: 0 }, error: "Error: no luck" };
@@ -241,11 +242,13 @@ export const inboxCases: Cases = {
       given.now,
       given.later(1000),
     ]);
-    assert.deepEqual(await given.storage.queries(monitorQueries).inboxHealth(given.later(1000)), [{
+    assert.deepEqual(await given.storage.queries(inboxQueries).count({}, given.later(1000)), [{
       consumer: "billing",
       parked: 0,
       dead: 0,
-      gaps: 1,
+      waiting: 0,
+      claimed: 0,
+      gap: 1,
     }]);
     assert.equal(await given.storage.queries(messageQueries).reconcile([gap!.id], given.later(999)), 0);
     assert.equal(await given.storage.queries(messageQueries).reconcile([gap!.id], given.later(1000)), 1);
@@ -285,11 +288,13 @@ export const inboxCases: Cases = {
       ["m4"],
     );
     assert.equal(await given.storage.queries(messageQueries).discard(first.map(({ id }) => id), given.now), 3);
-    assert.deepEqual(await given.storage.queries(monitorQueries).inboxHealth(given.now), [{
+    assert.deepEqual(await given.storage.queries(inboxQueries).count({}, given.now), [{
       consumer: "billing",
       parked: 0,
       dead: 2,
-      gaps: 0,
+      waiting: 0,
+      claimed: 0,
+      gap: 0,
     }]);
   },
 

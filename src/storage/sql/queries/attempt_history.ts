@@ -1,8 +1,8 @@
 import type { Runner } from "../runner.ts";
-import type { FailureRecord, MessageHistoryRecord } from "../../contract/failures.ts";
+import type { FailureRecord } from "../../contract/failures.ts";
 import { Reader } from "../reader.ts";
 import { sql } from "../template.ts";
-import { integer, json, nullable, text } from "../columns.ts";
+import { json } from "../columns.ts";
 
 /** Reads the failed attempts of deliveries and of consumed messages. */
 export function attemptHistoryQueries(runner: Runner) {
@@ -17,23 +17,13 @@ export function attemptHistoryQueries(runner: Runner) {
       return runner.reads.failuresOfEvent(eventId, deliveryId);
     },
 
-    /** Returns a message's attempt history for each consumer that has it, ordered by consumer. */
-    async ofMessage(messageId: string): Promise<MessageHistoryRecord[]> {
-      return await new Reader(runner, "find a message").rows<MessageHistoryRecord>({
-        sql: (columns) =>
-          sql`
-          select ${columns}
-          from ${db.ofEachConsumer("inbox", "message", sql`message.message_id = ${messageId}`)}
-          order by ${db.bytewise("message.consumer")}`,
-        columns: {
-          consumer: text("message.consumer"),
-          topic: text("coalesce(message.topic, '')"),
-          status: text("message.status"),
-          attempts: integer("message.attempts"),
-          lastError: nullable(text("message.last_error")),
-          failures: json("coalesce(message.failures, '[]')"),
-        },
+    /** Returns the attempt history of the inbox row with this id, which is empty if the row is gone. */
+    async ofInboxRow(id: string): Promise<FailureRecord[]> {
+      const [row] = await new Reader(runner, "read a message's failures").rows<{ failures: FailureRecord[] }>({
+        sql: (columns) => sql`select ${columns} from ${db.table("inbox")} message where message.id = ${db.rowId(id)}`,
+        columns: { failures: json("coalesce(message.failures, '[]')") },
       });
+      return row?.failures ?? [];
     },
   };
 }

@@ -25,6 +25,7 @@ import type { Cases, Given } from "../given.ts";
 import { order, OrderPlaced } from "../samples.ts";
 import { aboutTime } from "../timing.ts";
 import { messageQueries } from "../../../../src/operations/messages/queries.ts";
+import { inboxQueries } from "../../../../src/operations/messages/inbox_queries.ts";
 import { attemptHistoryQueries } from "../../../../src/storage/sql/queries/attempt_history.ts";
 import { heartbeatQueries } from "../../../../src/storage/sql/queries/heartbeats.ts";
 
@@ -63,7 +64,7 @@ export const storedSecretCases: Cases = {
     );
     const histories = [
       ...(await given.storage.queries(attemptHistoryQueries).ofEvent(id)).values(),
-      await given.storage.queries(attemptHistoryQueries).ofMessage("m-1"),
+      await given.storage.queries(inboxQueries).ofMessage("m-1"),
     ];
     assert.doesNotMatch(JSON.stringify(histories) + given.logs.everything, /hush/);
   },
