@@ -9,7 +9,7 @@ import { type Files, writeFiles } from "../application.ts";
 import { afterDiff, applyDiff, blocks, withStorageFor } from "./guide.ts";
 
 export const PACKAGES: readonly string[] = [
-  ...["hono@5.0.9", "drizzle-orm@0.45.4", "drizzle-kit@0.31.11", "postgres@3.4.13", "@libsql/client@0.18"],
+  ...["hono@5.0.10", "drizzle-orm@0.45.4", "drizzle-kit@0.31.11", "postgres@3.4.13", "@libsql/client@0.18"],
   ...["typescript@7.1.2", "@types/node@26"],
 ];
 

@@ -34,7 +34,7 @@ const FRAMEWORKS: Record<string, [packages: string[], code: string]> = {
   Express: [["express@5.3.0"], `import express from "express"; const app = express().use(express.json()); ${ROUTES}`],
   Fastify: [["fastify@5.12.10"], `import fastify from "fastify"; const app = fastify(); ${ROUTES}`],
   Hono: [
-    ["hono@5.0.9", "@hono/node-server@2.2.0"],
+    ["hono@5.0.10", "@hono/node-server@2.2.1"],
     `import { serve } from "@hono/node-server";
     import { Hono } from "hono";
     import { validator } from "hono/validator";
