@@ -31,9 +31,14 @@ export interface Timers {
 export interface RealTimers extends Pick<typeof globalThis, "setTimeout" | "clearTimeout"> {
   /** Monotonic time in milliseconds. */
   now(): number;
-  /** Resolves in the next turn of the event loop, after pending I/O. */
+  /** Resolves in the next turn of the event loop. */
   nextTurn(): Promise<void>;
+  /** Resolves once the runtime has polled for signals and I/O. */
+  nextPoll(): Promise<void>;
 }
+
+/** While it has work ready, Deno polls for signals and I/O only once in 61 turns. */
+const TURNS_PER_POLL = 64;
 
 /**
  * Captured before an application's test can install fake timers, because database connections, locks and the event loop
@@ -45,6 +50,10 @@ export const realTimers: RealTimers = {
   now: performance.now.bind(performance),
   // Fake timers replace every form of `setImmediate`, perhaps before this module loads, but leave this equivalent alone.
   nextTurn: scheduler.yield.bind(scheduler),
+  // A timeout would let the runtime poll too, but never ends if fake timers were installed before this module loaded.
+  async nextPoll(): Promise<void> {
+    for (let turn = 0; turn < TURNS_PER_POLL; turn++) await realTimers.nextTurn();
+  },
 };
 
 /** Sleeps in real time even under fake timers, for example between database polls. */

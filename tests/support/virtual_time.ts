@@ -50,6 +50,8 @@ export class VirtualTime implements Disposable {
     this.#restore.defer(rearmSharedTimer);
     this.#restore.use(followSource(read));
     for (const owner of [globalThis, realTimers, nativeTimers]) this.#replace(owner, timers);
+    // A poll's many quiet turns would look like idleness.
+    this.#replace(realTimers, { nextPoll: () => realTimers.nextTurn() });
     this.#replace(Date, { now: read });
     this.#replace(globalThis, { Date: virtualDate });
     this.#replace(AbortSignal, { timeout: timeoutSignal });

@@ -4,10 +4,11 @@ import { temporaryFile } from "../../support/databases.ts";
 import { startProcess } from "../../support/processes.ts";
 
 for (const runtime of ["deno", "bun", "node"] as const) {
-  for (const order of ["before", "after"]) {
-    it(`${runtime} delivers under fake timers that were installed ${order} the library loaded`, async () => {
+  for (const [order, faked] of [["before", "all"], ["before", "all but performance"], ["after", "all"]] as const) {
+    it(`${runtime} delivers under fake timers (${faked}) that were installed ${order} the library loaded`, async () => {
       await using file = temporaryFile();
-      await using app = startProcess(new URL("./app.ts", import.meta.url), { runtime, args: [order, file.path] });
+      const args = [order, file.path, faked];
+      await using app = startProcess(new URL("./app.ts", import.meta.url), { runtime, args });
       assert.deepEqual(JSON.parse(await app.line("early")), { early: {}, due: { succeeded: 1 } });
     });
   }
