@@ -186,8 +186,11 @@ export function privateDeclarationOf({ name, topics, paths, hasDecoder }: Privat
 }
 
 /** The events that any process has declared with private fields. */
-export function privateEventsIn(records: readonly DeclarationRecord[]): PrivateEvent[] {
-  return records.filter(({ kind }) => kind === PRIVATE).map(({ definition }) => JSON.parse(definition));
+export function privateEventsIn(records: readonly DeclarationRecord[]): (PrivateEvent & { readonly app: string })[] {
+  return records.filter(({ kind }) => kind === PRIVATE).map(({ app, definition }) => ({
+    ...JSON.parse(definition),
+    app,
+  }));
 }
 
 /** Whether any process has recorded that it declares this event. */

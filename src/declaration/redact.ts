@@ -8,7 +8,7 @@ const STEP = /\[\s*(["'])(.*?)\1\s*\]|\[([^\]]*)\]|(\.\.)|([^./[]+)/g;
 const INDEX = /^-?\d+$/;
 
 /** Returns the payload with the values at the event's private paths replaced. Does not modify the original. */
-export function redact(definition: AnyEventDefinition | undefined, payload: unknown): unknown {
+export function redact(definition: Pick<AnyEventDefinition, "private"> | undefined, payload: unknown): unknown {
   return (definition?.private ?? []).flatMap(readingsOf).reduce(redactPath, payload);
 }
 

@@ -5,7 +5,7 @@
 import type { AppSetup, OutboxSetup } from "../../core.ts";
 import { REDACTED } from "../../declaration/redact.ts";
 import { markForeignNumbers, parsePayload } from "../../declaration/stored_payload.ts";
-import { identifierMaskOf, type Mask, privateValuesOf, valuesIn } from "../../retry/private_values.ts";
+import { identifierMaskOf, type Mask, valuesIn } from "../../retry/private_values.ts";
 import { deliveryQueries, type ListedDelivery } from "./delivery_queries.ts";
 import { ERASED_TEXT } from "../../storage/contract/erased.ts";
 import type { InboxMessage, KeptMessage } from "../../storage/contract/inbox.ts";
@@ -25,10 +25,9 @@ import { PrivateEvents } from "./private_events.ts";
 import {
   decodedPayloadOf,
   decodesForeignFields,
-  eventsOfTopic,
   messagePayload,
   payloadOf,
-  sentPayloadOf,
+  sentPrivateValues,
   type ShownPayload,
 } from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
@@ -208,19 +207,9 @@ function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: b
   // Nothing says where the consumer's `decode` has put those fields.
   if (decodesForeignFields(core, message)) return HIDE_ALL;
   const decoded = decodedPayloadOf(core, message);
-  if (decoded === undefined) return HIDE_ALL;
-  return maskOfPayload(
-    decoded.payload,
-    messagePayload(core, message, hasUnknownFields),
-    sentPrivateValues(core, message),
-  );
-}
-
-/** The private values in a message's body, which its consumer's `decode` may drop or change. */
-function sentPrivateValues(core: AppSetup, message: KeptMessage): string[] {
-  const sent = core.consumers.get(message.consumer)?.decodeStored && sentPayloadOf(core, message);
-  if (!sent) return [];
-  return eventsOfTopic(core, message.topic).flatMap((event) => privateValuesOf(event, sent.payload, sent.version));
+  const sentValues = sentPrivateValues(core, message);
+  if (decoded === undefined || sentValues === undefined) return HIDE_ALL;
+  return maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields), sentValues);
 }
 
 /** Hides each value that a payload holds more often than it shows. A withheld payload shows none. */

@@ -1,5 +1,5 @@
 // Tells which events have private fields. For an event that is not declared here, other processes have recorded that.
-import type { OutboxSetup } from "../../core.ts";
+import { DEFAULT_APP, type OutboxSetup } from "../../core.ts";
 import { listensTo } from "../../declaration/receiver.ts";
 import type { DeclarationRecord } from "../../storage/contract/applications.ts";
 import type { InboxMessage } from "../../storage/contract/inbox.ts";
@@ -39,14 +39,18 @@ export class PrivateEvents {
 
   /**
    * Whether another process has recorded private fields for a message's topic that cannot be found from here. If the
-   * message's consumer is listed here, an event that has private fields here replaces the records of its name.
+   * message's consumer is listed here, an event that has private fields here replaces what earlier releases of this
+   * application recorded for it. An application without a name cannot tell those from another application's records.
    */
   async hasUnknownFields({ consumer, topic }: Message): Promise<boolean> {
     const isListed = this.#core.consumers.get(consumer)?.events.has(topic);
     const replacing = isListed ? eventsOfTopic(this.#core, topic).filter((event) => event.private.length > 0) : [];
     const known = this.#pathsOf(topic);
-    return privateEventsIn(await this.#declarations()).some(({ name, topics, paths, hasDecoder }) =>
-      (name === topic || topics.includes(topic)) && !replacing.some((event) => event.name === name) &&
+    const ownApp = this.#core.identity.app;
+    const isReplaced = (app: string, name: string): boolean =>
+      app === ownApp && app !== DEFAULT_APP && replacing.some((event) => event.name === name);
+    return privateEventsIn(await this.#declarations()).some(({ app, name, topics, paths, hasDecoder }) =>
+      (name === topic || topics.includes(topic)) && !isReplaced(app, name) &&
       (hasDecoder && !isListed || !paths.every((path) => known.includes(path)))
     );
   }

@@ -7,6 +7,8 @@ import type { Json } from "../../declaration/json.ts";
 import { redact } from "../../declaration/redact.ts";
 import { markForeignNumbers, storedPayload } from "../../declaration/stored_payload.ts";
 import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
+import { quoteInexactNumbers } from "../../util/exact_json.ts";
+import { hiddenIn, privateValuesOf } from "../../retry/private_values.ts";
 import { isErased } from "../../storage/contract/erased.ts";
 import type { KeptMessage } from "../../storage/contract/inbox.ts";
 import type { EventRecord } from "../../storage/contract/records.ts";
@@ -63,8 +65,6 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
     return { withheld: "its consumer's decode may have moved private fields that the consumer does not declare" };
   }
   const paths = events.flatMap((event) => event.private ?? []);
-  // The sender chose the shape, so a private field may be at any depth.
-  const anywhere: Pick<AnyEventDefinition, "private"> = { private: [...paths, ...paths.map((path) => `..${path}`)] };
   const envelope = decodedPayloadOf(core, message);
   if (envelope === undefined || typeof envelope.payload === "string" || isInstance(envelope.payload, Uint8Array)) {
     if (paths.length === 0) return { value: new TextDecoder().decode(body) };
@@ -79,8 +79,32 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
   return redactedPayload(
     event,
     version,
-    () => redact(anywhere as AnyEventDefinition, applyUpgrade(event, payload as Json, version)),
+    () => redact({ private: atAnyDepth(paths) }, applyUpgrade(event, payload as Json, version)),
   );
+}
+
+/** The sender chose a message's shape, so a private field may be at any depth. */
+function atAnyDepth(paths: readonly string[]): string[] {
+  return [...paths, ...paths.map((path) => `..${path}`)];
+}
+
+/**
+ * The private values in a message's body, which its consumer's `decode` may drop or change. Undefined if the consumer
+ * has a `decode` and the body is not JSON.
+ */
+export function sentPrivateValues(core: AppSetup, message: KeptMessage): string[] | undefined {
+  if (core.consumers.get(message.consumer)?.decodeStored === undefined) return [];
+  let body: unknown;
+  try {
+    body = JSON.parse(quoteInexactNumbers(new TextDecoder().decode(message.body)));
+  } catch {
+    return undefined;
+  }
+  const sent = sentPayloadOf(core, message);
+  return eventsOfTopic(core, message.topic).flatMap((event) => [
+    ...hiddenIn(body, redact({ private: atAnyDepth(event.private) }, body)),
+    ...sent ? privateValuesOf(event, sent.payload, sent.version) : [],
+  ]);
 }
 
 /** A stored message's payload as its handler gets it, before any upgrade. Undefined if it is unreadable. */
@@ -96,7 +120,7 @@ export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedP
 }
 
 /** A stored message's payload as it was sent, without a consumer's `decode`. Undefined if it is unreadable. */
-export function sentPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
+function sentPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
   const { topic, messageId: id, key, headers, body } = message;
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   return isUnreadable(envelope) ? undefined : envelope;

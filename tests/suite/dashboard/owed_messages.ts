@@ -180,28 +180,57 @@ export function owedMessageTests(backend: Backend): void {
       const Paid = event<{ card?: string }>("order.paid", { private: ["card"] });
       const handlers = { [Paid.name]: handle(Paid, () => Promise.reject(DOWN)) };
       const drops = consumer("drops", { outbox: shop.outbox, handlers, decode: () => ({ payload: {} }) });
-      const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { card: "secret" } }));
-      await receiveMessage(drops, { topic: Paid.name, id: "m1", key: "user-secret", headers: {}, body });
-      assert.match((await showMessage(shop.outbox, "m1"))[0]!.key!, /^user-\[private]#key:/);
+      const shownKeys = {
+        '{"event_id":"m1","payload":{"card":"secret"}}': "user-[private]",
+        '{"card":"secret"}': "user-[private]",
+        '{"data":[{"card":"secret"}]}': "user-[private]",
+        "card=secret": "[private]",
+      };
+      for (const [index, [text, shown]] of Object.entries(shownKeys).entries()) {
+        const [id, body] = [`m${index + 1}`, new TextEncoder().encode(text)];
+        await receiveMessage(drops, { topic: Paid.name, id, key: "user-secret", headers: {}, body });
+        assert.equal((await showMessage(shop.outbox, id))[0]!.key!.split("#key:")[0], shown, text);
+      }
     });
 
-    it("withholds a payload whose private fields only a publisher in another process declares", async () => {
+    it("shows a payload again after a named application has changed its event's private fields", async () => {
       await using shop = await openShop(backend, []);
-      const Paid = event<{ card: string }>("order.paid", { private: ["card"] });
-      await using publisher = testOutbox({
-        storage: shop.outbox.storage,
-        receivers: [receiver(Paid, "log", () => {})],
-      });
-      await deliverPending(publisher);
-      await backgroundWork(publisher);
-      const handlers = { [Paid.name]: handle(event(Paid.name), () => Promise.reject(DOWN)) };
-      const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { card: "secret" } }));
+      const options = { storage: shop.outbox.storage, app: "billing" };
+      const Earlier = event<{ card: string }>("order.paid", { private: ["card"] });
+      await using earlier = testOutbox({ ...options, receivers: [receiver(Earlier, "log", () => {})] });
+      await deliverPending(earlier);
+      await backgroundWork(earlier);
+      await using outbox = testOutbox({ ...options, receivers: [] });
+      const Paid = event<{ token: string; total: number }>(Earlier.name, { private: ["token"] });
+      const handlers = { [Paid.name]: handle(Paid, () => Promise.reject(DOWN)) };
+      const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { token: "secret", total: 5 } }));
       const message = { topic: Paid.name, id: "m1", key: "user-secret", headers: {}, body };
-      await receiveMessage(consumer("audit", { outbox: shop.outbox, handlers }), message);
-      const page = await shop.read("message&id=m1");
-      assert.match(page, /Payload Withheld: another process/);
-      assert.doesNotMatch(page, /secret/);
+      await receiveMessage(consumer("audit", { outbox, handlers }), message);
+      const [shown] = await showMessage(outbox, "m1", { payload: true });
+      assert.deepEqual(shown!.payload, { value: { token: "[private]", total: 5 } });
     });
+
+    for (const [own, paths] of [["no private fields", []], ["other private fields", ["email"]]] as const) {
+      it(`withholds a publisher's private fields, which another process declares, from a consumer with ${own}`, async () => {
+        await using shop = await openShop(backend, []);
+        const Paid = event<{ card: string }>("order.paid", { private: ["card"] });
+        await using publisher = testOutbox({
+          storage: shop.outbox.storage,
+          receivers: [receiver(Paid, "log", () => {})],
+        });
+        await deliverPending(publisher);
+        await backgroundWork(publisher);
+        const handlers = {
+          [Paid.name]: handle(event<{ email: string }>(Paid.name, { private: paths }), () => Promise.reject(DOWN)),
+        };
+        const body = new TextEncoder().encode(JSON.stringify({ event_id: "m1", payload: { card: "secret" } }));
+        const message = { topic: Paid.name, id: "m1", key: "user-secret", headers: {}, body };
+        await receiveMessage(consumer("audit", { outbox: shop.outbox, handlers }), message);
+        const page = await shop.read("message&id=m1");
+        assert.match(page, /Payload Withheld: another process/);
+        assert.doesNotMatch(page, /secret/);
+      });
+    }
   });
 
   describe(`the list of messages on ${backend}`, () => {
