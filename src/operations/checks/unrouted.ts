@@ -1,4 +1,4 @@
-import type { DeclarationRecord, Profile } from "../../storage/contract/applications.ts";
+import { type DeclarationRecord, listedEventNames, type Profile } from "../../storage/contract/applications.ts";
 import type { Inspection } from "./queries.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
@@ -18,6 +18,7 @@ export async function unroutedFindings(
   const workers = declarations.filter(({ kind }) => kind === "delivers")
     .map(({ definition }): Profile => JSON.parse(definition))
     .filter(({ isPlainProducer }) => !isPlainProducer);
+  const listed = listedEventNames(declarations);
   const { targets } = await storage.targets.sweep(ROUTER, "", MAX_NAMES, now);
   return targets.flatMap(({ target: name, availableAt }): Finding[] => {
     const waitedMs = Number((now - availableAt) / 1000n);
@@ -33,7 +34,7 @@ export async function unroutedFindings(
       hint: isDeclared
         ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
         : "Run a relay that lists its receivers. If it has none, add it to the relay's events; otherwise these are " +
-          "kept until their retention ends",
+          (listed.has(name) ? "never pruned" : "kept until their retention ends"),
     }];
   });
 }

@@ -460,6 +460,19 @@ export const plainProducerCases: Cases = {
     assert.deepEqual((await given.events()).map(({ name }) => name), ["accounts.changed"]);
   },
 
+  "a receiver that only a rolled-back web process listed does not keep its events for ever": async (given) => {
+    const options = { app: "shop", settings: { retention: { days: 7 } } };
+    const worker = given.outbox([onOrder("mail")], options);
+    await deliverPending(worker);
+    await given.fire(given.outbox([onOrder("mail"), receiver(Changed, "ledger", () => {})], options), order());
+    const billing = producerOf(given, { ...options, app: "billing", events: [Changed] });
+    await given.fire(billing, Changed({ account: "a", step: 1 }));
+    await deliverPending(worker);
+    await given.quiet();
+    await pruneEvents(worker, { now: later({ hours: 24 * 8 }) });
+    assert.deepEqual(await given.events(), []);
+  },
+
   "waiting for a receiver's delivery includes the wait for its routing": async (given) => {
     const worker = given.outbox([onOrder("mail")]);
     const producer = producerOf(given);
