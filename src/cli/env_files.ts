@@ -152,7 +152,7 @@ function loadBunFiles(): void {
   // files may be a developer's.
   const setsDatabase = added.includes("DATABASE_URL");
   const address = POSTGRES_ADDRESS.find(readVariable);
-  if (setsDatabase && address !== undefined) {
+  if (setsDatabase && variables.DATABASE_URL !== "" && address !== undefined) {
     const path = fileNamingDatabase() ?? ".env";
     throw new UsageError(
       `Cannot choose a database: ${address} is set, and ${path} sets DATABASE_URL. To use that URL, pass ` +
