@@ -100,7 +100,7 @@ export function createInstruments(registry: MetricFamily[]): Instruments {
       ["consumer", "topic", "outcome"],
     ),
     inboxes: {
-      parked: byConsumer("owed_messages_parked", "Messages that are to be tried again."),
+      parked: byConsumer("owed_messages_parked", "Messages that await a retry, or their key's turn."),
       dead: byConsumer("owed_messages_dead", "Messages that a consumer failed to process."),
       gaps: byConsumer(
         "owed_messages_gaps",

@@ -59,6 +59,12 @@ describe("test selection", () => {
     assert.deepEqual(SUITES.filter((suite) => !suites.includes(suite)), ["core", "frameworks"]);
   });
 
+  it("runs the files left to --rest for every change, unless they only repeat cases on another driver", () => {
+    const patterns = /"test --bun (breaker.+)"/.exec(readText(".ci/run"))![1]!.split(" ");
+    const left = LEFT_TO_REST.filter((file) => !patterns.some((pattern) => file.includes(pattern)));
+    assert.deepEqual(left.filter((file) => !/(bun_sqlite\.bun|_conformance)\.test/.test(file)), []);
+  });
+
   it("runs every suite whole before a release", () => {
     const release = /^release_tasks=\((.+?)\)/ms.exec(readText(".ci/run"))![1]!;
     const tasks = SUITES.map((suite) => suite === "core" ? "test" : `test:${suite}`);

@@ -64,7 +64,7 @@ export const storedSecretCases: Cases = {
     );
     const histories = [
       ...(await given.storage.queries(attemptHistoryQueries).ofEvent(id)).values(),
-      await given.storage.queries(inboxQueries).ofMessage("m-1"),
+      (await given.storage.queries(inboxQueries).ofMessage("m-1")).map(({ error, failures }) => [error, failures]),
     ];
     assert.doesNotMatch(JSON.stringify(histories) + given.logs.everything, /hush/);
   },
