@@ -283,7 +283,8 @@ class BackfillRun {
         warnOnce(this, "waiting", null, () => {
           log.warn(
             "backfill is waiting until receiver {receiver} has fewer than {limit} due deliveries; " +
-              "check that a relay is running and that the receiver is not paused or blocked",
+              "check that a relay is running and that the receiver is not paused or blocked. " +
+              "If the relays are only behind, raise maxBacklog (--max-backlog) to wait less",
             { receiver, limit },
           );
         });
