@@ -106,7 +106,9 @@ export async function openDeployment(kind: Kind, url?: string): Promise<Deployme
 
 /** The attempts that the relays printed, each as `receiver delivery attempt`. */
 export function runs(...relays: readonly StartedProcess[]): string[] {
-  return relays.flatMap(({ stdout }) => stdout.filter((line) => line.startsWith("ran ")).map((line) => line.slice(4)));
+  // With --json, what a receiver prints goes to stderr.
+  return relays.flatMap(({ stdout, stderr }) => [...stdout, ...stderr])
+    .filter((line) => line.startsWith("ran ")).map((line) => line.slice(4));
 }
 
 /** A relay's metrics, once they count this many successes. It counts each only after the database shows it. */

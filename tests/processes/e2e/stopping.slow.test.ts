@@ -24,7 +24,7 @@ for (const kind of kinds) {
       assert.deepEqual([...statuses].sort(), ["pending", "succeeded"], "No row is left under a lease");
       const succeeded = rows.filter(({ status }) => status === "succeeded").length;
       assert.equal(runs(relay).length, succeeded, "What ran was recorded");
-      assert.equal(JSON.parse(relay.stdout.at(-1)!).succeeded, succeeded, "The count is printed");
+      assert.equal(JSON.parse(relay.stdout.join("\n")).succeeded, succeeded, "The count is printed");
       assert.ok(succeeded < 400, "There was a rest");
 
       await using next = here.deliverOnce();
