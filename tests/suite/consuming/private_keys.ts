@@ -64,7 +64,7 @@ export const privateKeyCases: Cases = {
       );
     });
     await receiveMessage(billing(given, () => {}, { site: "outside", handlers: { users } }), signUp(1));
-    assert.deepEqual(recorded, [{ name: "user.signed_up", topics: ["users"], paths: ["email"] }]);
+    assert.deepEqual(recorded, [{ app: "app", name: "user.signed_up", topics: ["users"], paths: ["email"] }]);
   },
 
   "a message is not stored while its consumer cannot record its private fields": async (given) => {
