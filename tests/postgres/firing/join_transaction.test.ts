@@ -211,6 +211,14 @@ describe("firing in a transaction that other code commits", () => {
     });
   }
 
+  it("joins a connection again after its first join was of the outbox's own transaction", async () => {
+    await using app = await application(1);
+    await app.outbox.transaction((tx) => app.outbox.joining((join) => fire(join(tx.client), Placed({ id: 1 }))));
+    await app.request(app.place(2));
+    await app.until(2);
+    assert.deepEqual(app.ran, [1, 2]);
+  });
+
   it("writes nothing for a late fire, even in the connection's next transaction", async () => {
     await using app = await application(1);
     const ended = await app.request((client) => Promise.resolve(joinTransaction(app.outbox, client)));

@@ -79,8 +79,8 @@ const uncommitted = new WeakSet<object>();
 /** Makes the COMMIT of a joined transaction reject if the server answers it with a rollback, or its watch objects. */
 function intercept(client: PgClient): void {
   checkReplies(client, {
-    onSend: (text) => setsMark(text) && watchIfOpen(client),
-    check: (first, commands) => replyError(client.connection ?? client, first, commands),
+    onSend: (sender, text) => setsMark(text) && watchIfOpen(sender),
+    check: (sender, first, commands) => replyError(sender.connection ?? sender, first, commands),
   });
 }
 
