@@ -33,12 +33,14 @@ export interface RealTimers extends Pick<typeof globalThis, "setTimeout" | "clea
   now(): number;
   /** Resolves in the next turn of the event loop. */
   nextTurn(): Promise<void>;
-  /** Resolves once the runtime has polled for signals and I/O. */
+  /** Resolves once the runtime has polled for signals and I/O, or sooner if other work keeps the event loop busy. */
   nextPoll(): Promise<void>;
 }
 
 /** While it has work ready, Deno polls for signals and I/O only once in 61 turns. */
 const TURNS_PER_POLL = 64;
+/** That many empty turns take less than a millisecond. Turns that hold other work are not worth waiting for. */
+const MAX_POLL_WAIT_MS = 5;
 
 /**
  * Captured before an application's test can install fake timers, because database connections, locks and the event loop
@@ -52,7 +54,8 @@ export const realTimers: RealTimers = {
   nextTurn: scheduler.yield.bind(scheduler),
   // A timeout would let the runtime poll too, but never ends if fake timers were installed before this module loaded.
   async nextPoll(): Promise<void> {
-    for (let turn = 0; turn < TURNS_PER_POLL; turn++) await realTimers.nextTurn();
+    const until = realTimers.now() + MAX_POLL_WAIT_MS;
+    for (let turn = 0; turn < TURNS_PER_POLL && realTimers.now() < until; turn++) await realTimers.nextTurn();
   },
 };
 

@@ -35,21 +35,11 @@ export function listingRecords(records: readonly DeclarationRecord[]): Declarati
   return records.filter(({ app, kind }) => kind === LISTING && delivering.has(app));
 }
 
-/**
- * The names of the events for which some application lists a durable receiver. Ignores a listing whose event no relay
- * or pass of its application has declared, as after a web process was rolled back, because nothing would end it.
- */
+/** The names of the events for which some application lists a durable receiver. */
 export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
-  const delivered = new Set(
-    records.filter(({ kind }) => kind.startsWith(`${EVENT_KIND_PREFIX}delivers`))
-      .map(({ app, name }) => JSON.stringify([app, name])),
-  );
-  return new Set(
-    records.filter(({ kind }) => kind === LISTING).flatMap(({ app, definition }) => {
-      const { eventName, hasEnded }: { eventName: string; hasEnded?: true } = JSON.parse(definition);
-      return !hasEnded && delivered.has(JSON.stringify([app, eventName])) ? [eventName] : [];
-    }),
-  );
+  const listings = listingRecords(records)
+    .map(({ definition }): { eventName: string; hasEnded?: true } => JSON.parse(definition));
+  return new Set(listings.filter(({ hasEnded }) => !hasEnded).map(({ eventName }) => eventName));
 }
 
 /** What a process declares about its application. */

@@ -3,9 +3,11 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { it } from "node:test";
 import { yieldIfDue } from "../../../src/util/event_loop.ts";
-import { moveClock } from "../../support/monotonic_clock.ts";
+import { turn } from "../../support/wait_for.ts";
+import { followSource, moveClock } from "../../support/monotonic_clock.ts";
 
 it("busy work that yields lets a socket's data in within a few batches", async () => {
+  using _stoppedClock = followSource(() => 0);
   await using server = createServer().listen(0, "127.0.0.1");
   await once(server, "listening");
   const client = connect((server.address() as AddressInfo).port, "127.0.0.1");
@@ -28,4 +30,24 @@ it("busy work that yields lets a socket's data in within a few batches", async (
   client.destroy();
   accepted.destroy();
   assert.deepEqual(batchesUntilArrival.filter((batches) => batches > 10), []);
+});
+
+it("busy work that yields does not wait for many slices of the application's own work", async () => {
+  using _stoppedClock = followSource(() => 0);
+  let slices = 0;
+  let isDone = false;
+  const application = (async () => {
+    for (; !isDone; slices++) {
+      moveClock(5);
+      await turn();
+    }
+  })();
+  const batches = 10;
+  for (let batch = 0; batch < batches; batch++) {
+    moveClock(100);
+    await yieldIfDue();
+  }
+  isDone = true;
+  await application;
+  assert.ok(slices <= 3 * batches, `${slices} slices ran`);
 });
