@@ -33,8 +33,10 @@ export async function unroutedFindings(
       what: isDeclared ? what : `${what}, and no relay declares it`,
       hint: isDeclared
         ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
-        : "Run a relay that lists its receivers. If it has none, add it to the relay's events; otherwise these are " +
-          (listed.has(name) ? "never pruned" : "kept until their retention ends"),
+        : "Run a relay that lists its receivers. If the event has none, add it to the relay's events. Until then " +
+          (listed.has(name)
+            ? "these are not pruned, because a process has listed a receiver for them"
+            : "these are kept until their retention ends"),
     }];
   });
 }

@@ -460,17 +460,23 @@ export const plainProducerCases: Cases = {
     assert.deepEqual((await given.events()).map(({ name }) => name), ["accounts.changed"]);
   },
 
-  "a receiver that only a rolled-back web process listed does not keep its events for ever": async (given) => {
-    const options = { app: "shop", settings: { retention: { days: 7 } } };
-    const worker = given.outbox([onOrder("mail")], options);
-    await deliverPending(worker);
-    await given.fire(given.outbox([onOrder("mail"), receiver(Changed, "ledger", () => {})], options), order());
-    const billing = producerOf(given, { ...options, app: "billing", events: [Changed] });
+  "an event waits for a receiver that only its application's new web process lists so far": async (given) => {
+    const shop = { app: "shop", settings: { retention: { days: 7 } } };
+    const ran: number[] = [];
+    const receivers = [onOrder("mail"), receiver(Changed, "ledger", ({ step }) => void ran.push(step))];
+    const oldWorker = given.outbox([onOrder("mail")], shop);
+    await deliverPending(oldWorker);
+    await given.fire(given.outbox(receivers, shop), order());
+    const billing = producerOf(given, { ...shop, app: "billing", events: [Changed] });
     await given.fire(billing, Changed({ account: "a", step: 1 }));
-    await deliverPending(worker);
     await given.quiet();
-    await pruneEvents(worker, { now: later({ hours: 24 * 8 }) });
-    assert.deepEqual(await given.events(), []);
+
+    await pruneEvents(oldWorker, { now: later({ hours: 24 * 8 }) });
+    const findings = await checkOutbox(oldWorker, { now: later({ minutes: 5 }) });
+    assert.match(findings.find(({ id }) => id === "W017")!.hint!, /these are not pruned/);
+    await deliverPending(given.outbox([onOrder("audit")], { ...shop, app: "audit", events: [Changed] }));
+    await deliverPending(given.outbox(receivers, shop));
+    assert.deepEqual(ran, [1]);
   },
 
   "waiting for a receiver's delivery includes the wait for its routing": async (given) => {
