@@ -207,8 +207,9 @@ function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: b
   // Nothing says where the consumer's `decode` has put those fields.
   if (decodesForeignFields(core, message)) return HIDE_ALL;
   const decoded = decodedPayloadOf(core, message);
-  const sentValues = sentPrivateValues(core, message);
-  if (decoded === undefined || sentValues === undefined) return HIDE_ALL;
+  if (decoded === undefined) return HIDE_ALL;
+  const sentValues = sentPrivateValues(core, message, decoded.payload);
+  if (sentValues === undefined) return HIDE_ALL;
   return maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields), sentValues);
 }
 

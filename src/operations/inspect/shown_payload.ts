@@ -59,7 +59,10 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
     return { withheld: `no event declared here has the topic "${topic}", so its private fields are unknown` };
   }
   if (hasUnknownFields) {
-    return { withheld: `another process has declared private fields for the topic "${topic}" that are unknown here` };
+    return {
+      withheld: `another process, or an earlier release, has declared private fields for the topic "${topic}" that ` +
+        "are unknown here. To see it, list its consumer with all of those fields as private",
+    };
   }
   if (decodesForeignFields(core, message)) {
     return { withheld: "its consumer's decode may have moved private fields that the consumer does not declare" };
@@ -89,10 +92,10 @@ function atAnyDepth(paths: readonly string[]): string[] {
 }
 
 /**
- * The private values in a message's body, which its consumer's `decode` may drop or change. Undefined if the consumer
- * has a `decode` and the body is not JSON.
+ * The private values in a message's body, which its consumer's `decode` may drop or change. Undefined if they cannot be
+ * found: the body is not JSON, or a field is in neither it nor the `decoded` payload, as when it is nested in a string.
  */
-export function sentPrivateValues(core: AppSetup, message: KeptMessage): string[] | undefined {
+export function sentPrivateValues(core: AppSetup, message: KeptMessage, decoded: unknown): string[] | undefined {
   if (core.consumers.get(message.consumer)?.decodeStored === undefined) return [];
   let body: unknown;
   try {
@@ -100,11 +103,14 @@ export function sentPrivateValues(core: AppSetup, message: KeptMessage): string[
   } catch {
     return undefined;
   }
+  const events = eventsOfTopic(core, message.topic);
+  const valuesByPath = events.flatMap((event) => event.private).map((path) =>
+    [body, decoded].flatMap((value) => hiddenIn(value, redact({ private: atAnyDepth([path]) }, value)))
+  );
+  if (valuesByPath.some((values) => values.length === 0)) return undefined;
   const sent = sentPayloadOf(core, message);
-  return eventsOfTopic(core, message.topic).flatMap((event) => [
-    ...hiddenIn(body, redact({ private: atAnyDepth(event.private) }, body)),
-    ...sent ? privateValuesOf(event, sent.payload, sent.version) : [],
-  ]);
+  const upgraded = sent ? events.flatMap((event) => privateValuesOf(event, sent.payload, sent.version)) : [];
+  return [...valuesByPath.flat(), ...upgraded];
 }
 
 /** A stored message's payload as its handler gets it, before any upgrade. Undefined if it is unreadable. */

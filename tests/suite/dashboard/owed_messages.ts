@@ -185,6 +185,7 @@ export function owedMessageTests(backend: Backend): void {
         '{"card":"secret"}': "user-[private]",
         '{"data":[{"card":"secret"}]}': "user-[private]",
         "card=secret": "[private]",
+        '{"Message":"{\\"card\\":\\"secret\\"}"}': "[private]",
       };
       for (const [index, [text, shown]] of Object.entries(shownKeys).entries()) {
         const [id, body] = [`m${index + 1}`, new TextEncoder().encode(text)];
