@@ -165,13 +165,16 @@ export function queryStatements(owed: string) {
   } satisfies SomeStatements;
 }
 
-/** Whether a receiver has an orphaned delivery. The order keeps the lookup on the index `deliveries_ended`. */
+/**
+ * Whether a receiver has an orphaned delivery. The order keeps the lookup on the index `deliveries_ended`. The status is
+ * compared plainly: before Postgres 17, `= any` on an index's later column loses the index's order.
+ */
 function hasOrphans(owed: string, receiverKey: string): string {
   return `(
     select true
     from ${owed}.deliveries orphan
     where ${equalsByIndex("orphan.receiver_key", receiverKey)}
-      and ${equalsByIndex("orphan.status", "'orphaned'")}
+      and orphan.status = 'orphaned'
       and orphan.completed_at is not null
     order by orphan.receiver_key, orphan.status, orphan.id
     limit 1
