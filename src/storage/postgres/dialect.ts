@@ -45,10 +45,13 @@ export function postgresDialect(owed: string): Dialect {
   /** Reads a partial index for one receiver at a time, so that the plan does not depend on statistics. */
   function perReceiver(phases: "owed" | "deadOrOrphaned", select: (source: Sql) => Sql): Sql {
     const indexPredicate = phases === "owed" ? "completed_at is null" : "completed_at is not null";
+    // Before Postgres 17, the index may ignore a list of statuses, but the range still skips the settled rows.
+    const isDeadOrOrphaned =
+      "delivery.status in ('dead', 'orphaned') and delivery.status between 'dead' and 'orphaned'";
     const source = sql`${deliveries} delivery
       where delivery.receiver_key = receiver.receiver_key
         and delivery.${raw(indexPredicate)}
-        and ${raw(phases === "owed" ? "true" : "delivery.status in ('dead', 'orphaned')")}`;
+        and ${raw(phases === "owed" ? "true" : isDeadOrOrphaned)}`;
     return sql`
       select of_receiver.*
       from (
