@@ -105,7 +105,8 @@ export function prisma8Cases(): void {
       await using app = await application();
       const pool = new Pool({ connectionString: app.url });
       await using _pool = { [Symbol.asyncDispose]: () => pool.end() };
-      await using db = postgres({ contract, pg: pool, log, cursor: {} });
+      // Under Deno, Prisma can hang after a cursor's statement has failed. It does so without an outbox too.
+      await using db = postgres({ contract, pg: pool, log, ...!("Deno" in globalThis) && { cursor: {} } });
       const storage = withOrm(app.storage, prismaAdapter(db, pool));
       await using outbox = createOutbox({ storage, receivers: [bill] });
       const committing = db.transaction(async (trx) => {
