@@ -65,7 +65,7 @@ export function valuesIn(payload: unknown): string[] {
 }
 
 /** Compares a value with its redacted copy, and returns the strings and numbers that the copy hides. */
-export function hiddenIn(value: unknown, redacted: unknown): string[] {
+function hiddenIn(value: unknown, redacted: unknown): string[] {
   if (value === redacted) return [];
   if (typeof value !== "object" || value === null) return typeof value === "boolean" ? [] : [String(value ?? "")];
   return Object.entries(value).flatMap(([key, child]) =>

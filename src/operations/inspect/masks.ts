@@ -22,14 +22,7 @@ import {
 } from "../shared/references.ts";
 import { ALL_ROWS } from "../summaries/samples.ts";
 import { PrivateEvents } from "./private_events.ts";
-import {
-  decodedPayloadOf,
-  decodesForeignFields,
-  messagePayload,
-  payloadOf,
-  sentPrivateValues,
-  type ShownPayload,
-} from "./shown_payload.ts";
+import { decodedPayloadOf, messagePayload, payloadOf, type ShownPayload } from "./shown_payload.ts";
 import { blockedKeyQueries } from "../requeue/blocked_key_queries.ts";
 import type { Registry } from "../../declaration/registry.ts";
 
@@ -204,20 +197,16 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
 }
 
 function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
-  // Nothing says where the consumer's `decode` has put those fields.
-  if (decodesForeignFields(core, message)) return HIDE_ALL;
-  const decoded = decodedPayloadOf(core, message);
-  if (decoded === undefined) return HIDE_ALL;
-  const sentValues = sentPrivateValues(core, message, decoded.payload);
-  if (sentValues === undefined) return HIDE_ALL;
-  return maskOfPayload(decoded.payload, messagePayload(core, message, hasUnknownFields), sentValues);
+  // A `decode` may drop or change a private value, and nothing else can read the body that holds it.
+  if (core.consumers.get(message.consumer)?.decodeStored) return HIDE_ALL;
+  return maskOfPayload(decodedPayloadOf(core, message)?.payload, messagePayload(core, message, hasUnknownFields));
 }
 
 /** Hides each value that a payload holds more often than it shows. A withheld payload shows none. */
-function maskOfPayload(stored: unknown, shown: ShownPayload, alsoHidden: readonly string[] = []): Mask {
+function maskOfPayload(stored: unknown, shown: ShownPayload): Mask {
   // The payload was erased, or its fields cannot be told apart.
   if (typeof stored !== "object" || stored === null || ArrayBuffer.isView(stored)) return HIDE_ALL;
   const visible = Map.groupBy("value" in shown ? valuesIn(shown.value) : [], (value) => value);
   const hidden = valuesIn(stored).filter((value) => visible.get(value)?.pop() === undefined);
-  return identifierMaskOf([...hidden, ...alsoHidden]);
+  return identifierMaskOf(hidden);
 }

@@ -7,8 +7,6 @@ import type { Json } from "../../declaration/json.ts";
 import { redact } from "../../declaration/redact.ts";
 import { markForeignNumbers, storedPayload } from "../../declaration/stored_payload.ts";
 import { decodeEnvelope, isUnreadable } from "../../messaging/decode_envelope.ts";
-import { quoteInexactNumbers } from "../../util/exact_json.ts";
-import { hiddenIn, privateValuesOf } from "../../retry/private_values.ts";
 import { isErased } from "../../storage/contract/erased.ts";
 import type { KeptMessage } from "../../storage/contract/inbox.ts";
 import type { EventRecord } from "../../storage/contract/records.ts";
@@ -61,7 +59,7 @@ export function messagePayload(core: AppSetup, message: KeptMessage, hasUnknownF
   if (hasUnknownFields) {
     return {
       withheld: `another process, or an earlier release, has declared private fields for the topic "${topic}" that ` +
-        "are unknown here. To see it, list its consumer with all of those fields as private",
+        "are unknown here. To see the payload, list its consumer with all of those fields as private",
     };
   }
   if (decodesForeignFields(core, message)) {
@@ -91,28 +89,6 @@ function atAnyDepth(paths: readonly string[]): string[] {
   return [...paths, ...paths.map((path) => `..${path}`)];
 }
 
-/**
- * The private values in a message's body, which its consumer's `decode` may drop or change. Undefined if they cannot be
- * found: the body is not JSON, or a field is in neither it nor the `decoded` payload, as when it is nested in a string.
- */
-export function sentPrivateValues(core: AppSetup, message: KeptMessage, decoded: unknown): string[] | undefined {
-  if (core.consumers.get(message.consumer)?.decodeStored === undefined) return [];
-  let body: unknown;
-  try {
-    body = JSON.parse(quoteInexactNumbers(new TextDecoder().decode(message.body)));
-  } catch {
-    return undefined;
-  }
-  const events = eventsOfTopic(core, message.topic);
-  const valuesByPath = events.flatMap((event) => event.private).map((path) =>
-    [body, decoded].flatMap((value) => hiddenIn(value, redact({ private: atAnyDepth([path]) }, value)))
-  );
-  if (valuesByPath.some((values) => values.length === 0)) return undefined;
-  const sent = sentPayloadOf(core, message);
-  const upgraded = sent ? events.flatMap((event) => privateValuesOf(event, sent.payload, sent.version)) : [];
-  return [...valuesByPath.flat(), ...upgraded];
-}
-
 /** A stored message's payload as its handler gets it, before any upgrade. Undefined if it is unreadable. */
 export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
   const decodeStored = core.consumers.get(message.consumer)?.decodeStored;
@@ -122,18 +98,13 @@ export function decodedPayloadOf(core: AppSetup, message: KeptMessage): DecodedP
   } catch {
     return undefined;
   }
-  return sentPayloadOf(core, message);
-}
-
-/** A stored message's payload as it was sent, without a consumer's `decode`. Undefined if it is unreadable. */
-function sentPayloadOf(core: AppSetup, message: KeptMessage): DecodedPayload | undefined {
   const { topic, messageId: id, key, headers, body } = message;
   const envelope = decodeEnvelope({ topic, id, key, headers, body }, core.settings.payload, undefined, id);
   return isUnreadable(envelope) ? undefined : envelope;
 }
 
 /** Whether a message's consumer has its own `decode`, and lacks a private path that another event of the topic has. */
-export function decodesForeignFields(core: AppSetup, { consumer, topic }: KeptMessage): boolean {
+function decodesForeignFields(core: AppSetup, { consumer, topic }: KeptMessage): boolean {
   const listed = core.consumers.get(consumer);
   if (listed?.decodeStored === undefined) return false;
   const own = listed.events.get(topic)?.private ?? [];

@@ -151,10 +151,17 @@ export function owedMessageTests(backend: Backend): void {
       const hides = consumer("hides", { outbox: shop.outbox, handlers: { "order.signed": handle(Signed, fail) } });
       const events = [Paid, event("order.signed", { private: ["card"] })];
       await using publisher = testOutbox({ storage: shop.outbox.storage, receivers: [], events });
-      for (const [one, topic] of [[renames, "order.paid"], [hides, "order.signed"]] as const) {
+      const cases = [[renames, "order.paid", /Key \[private]/], [
+        hides,
+        "order.signed",
+        /Key user-\[private]/,
+      ]] as const;
+      for (const [one, topic, shownKey] of cases) {
         const body = new TextEncoder().encode(JSON.stringify({ event_id: topic, payload: { name: "secret" } }));
         await receiveMessage(one, { topic, id: topic, key: "user-secret", headers: {}, body });
-        assert.match(await shop.read(`message&id=${topic}`), /user-\[private].* Payload .*\[private]/);
+        const page = await shop.read(`message&id=${topic}`);
+        assert.match(page, shownKey);
+        assert.match(page, / Payload .*\[private]/);
         for (const outbox of [shop.outbox, publisher]) {
           assert.doesNotMatch(JSON.stringify(await showMessage(outbox, topic, { payload: true })), /secret/, topic);
         }
@@ -175,22 +182,16 @@ export function owedMessageTests(backend: Backend): void {
       }
     });
 
-    it("masks a key that holds a private value which the consumer's decode has dropped", async () => {
+    it("hides a key whose private value the consumer's decode may have dropped or changed", async () => {
       await using shop = await openShop(backend, []);
-      const Paid = event<{ card?: string }>("order.paid", { private: ["card"] });
+      const Paid = event<{ card?: string | null }>("order.paid", { private: ["card"] });
       const handlers = { [Paid.name]: handle(Paid, () => Promise.reject(DOWN)) };
-      const drops = consumer("drops", { outbox: shop.outbox, handlers, decode: () => ({ payload: {} }) });
-      const shownKeys = {
-        '{"event_id":"m1","payload":{"card":"secret"}}': "user-[private]",
-        '{"card":"secret"}': "user-[private]",
-        '{"data":[{"card":"secret"}]}': "user-[private]",
-        "card=secret": "[private]",
-        '{"Message":"{\\"card\\":\\"secret\\"}"}': "[private]",
-      };
-      for (const [index, [text, shown]] of Object.entries(shownKeys).entries()) {
-        const [id, body] = [`m${index + 1}`, new TextEncoder().encode(text)];
-        await receiveMessage(drops, { topic: Paid.name, id, key: "user-secret", headers: {}, body });
-        assert.equal((await showMessage(shop.outbox, id))[0]!.key!.split("#key:")[0], shown, text);
+      const body = new TextEncoder().encode(JSON.stringify({ Message: JSON.stringify({ card: "secret" }) }));
+      const payloads = { drops: {}, blanks: { card: null }, shortens: { card: "****et" } };
+      for (const [id, payload] of Object.entries(payloads)) {
+        const one = consumer(id, { outbox: shop.outbox, handlers, decode: () => ({ payload }) });
+        await receiveMessage(one, { topic: Paid.name, id, key: "user-secret", headers: {}, body });
+        assert.match((await showMessage(shop.outbox, id))[0]!.key!, /^\[private]#key:/, id);
       }
     });
 
