@@ -27,16 +27,20 @@ export async function unroutedFindings(
     const what = `${countOf(count, "event")} named "${name}" ${count === 1 ? "has" : "have"} waited up to ` +
       `${formatDuration(waitedMs)} to be routed`;
     const isDeclared = workers.some(({ events }) => events.includes(name));
+    // A relay that only declares the event leaves it to the application that has listed a receiver.
+    const isRoutable = listed.has(name)
+      ? workers.some(({ receivers }) => receivers.some(({ events }) => events.includes(name)))
+      : isDeclared;
     return [{
       id: "W017",
       level: "warning",
       what: isDeclared ? what : `${what}, and no relay declares it`,
-      hint: isDeclared
+      hint: isRoutable
         ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
-        : "Run a relay that lists its receivers. If the event has none, add it to the relay's events. Until then " +
+        : "Run a relay that lists its receivers. If the event has none, add it to the relay's events" +
           (listed.has(name)
-            ? "these are not pruned, because a process has listed a receiver for them"
-            : "these are kept until their retention ends"),
+            ? ", in the application that listed one for it. Until then these are not pruned"
+            : ". Otherwise these are kept until their retention ends"),
     }];
   });
 }

@@ -35,7 +35,7 @@ export function listingRecords(records: readonly DeclarationRecord[]): Declarati
   return records.filter(({ app, kind }) => kind === LISTING && delivering.has(app));
 }
 
-/** The names of the events for which some application lists a durable receiver. */
+/** The names of the events for which an application with a relay or pass lists a durable receiver. */
 export function listedEventNames(records: readonly DeclarationRecord[]): Set<string> {
   const listings = listingRecords(records)
     .map(({ definition }): { eventName: string; hasEnded?: true } => JSON.parse(definition));

@@ -101,7 +101,7 @@ export function prisma8Cases(): void {
       assert.deepEqual(await app.billed(), [1, 2]);
     });
 
-    it("rejects the commit after a caught error, also with cursors and if only the adapter has its pool", async () => {
+    it("rejects the commit after a caught error, even if only the adapter has its pool", async () => {
       await using app = await application();
       const pool = new Pool({ connectionString: app.url });
       await using _pool = { [Symbol.asyncDispose]: () => pool.end() };

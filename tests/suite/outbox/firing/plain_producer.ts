@@ -472,9 +472,9 @@ export const plainProducerCases: Cases = {
     await given.quiet();
 
     await pruneEvents(oldWorker, { now: later({ hours: 24 * 8 }) });
-    const findings = await checkOutbox(oldWorker, { now: later({ minutes: 5 }) });
-    assert.match(findings.find(({ id }) => id === "W017")!.hint!, /these are not pruned/);
     await deliverPending(given.outbox([onOrder("audit")], { ...shop, app: "audit", events: [Changed] }));
+    const findings = await checkOutbox(oldWorker, { now: later({ minutes: 5 }) });
+    assert.match(findings.find(({ id }) => id === "W017")!.hint!, /the application that listed one .* not pruned/);
     await deliverPending(given.outbox(receivers, shop));
     assert.deepEqual(ran, [1]);
   },
