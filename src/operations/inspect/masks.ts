@@ -32,11 +32,13 @@ const EVENTS_PER_QUERY = 50;
 const FIRST_BLOCKED_KEYS = 100;
 
 const SHOW_ALL: Mask = (text) => text;
-const HIDE_ALL: Mask = (text) => isEventId(text) ? text : REDACTED;
+const HIDE_ALL: Mask = () => REDACTED;
 
 /** Masks a value, and adds a reference to its row if that hid anything. */
 export function maskField<Text extends string | null>(mask: Mask, text: Text, field: MaskedField, rowId: string): Text {
   if (!text || text === ERASED_TEXT) return text;
+  // By default, a correlation id is an event's id. Any other UUID may be a private one, such as a user's.
+  if (mask === HIDE_ALL && field === "correlationId" && isEventId(text)) return text;
   const masked = mask(text);
   // A value that only looks masked must not be taken for the one that it seems to refer to.
   return masked === text && !referenceIn(text) ? text : withReference(masked, field, rowId) as Text;
@@ -154,7 +156,7 @@ export async function maskBlockedKeys(
  * Masks the key of a consumer's message. If the topic has private fields, the whole key is hidden unless the body shows
  * which part of it is private.
  *
- * @param readContent loads the body and headers, and is called only if the topic has private fields
+ * @param readContent loads the body and headers, and is called only if they are needed
  * @param privateEvents one for all messages of a list, which saves a query for each
  */
 export async function maskMessageKey(
@@ -164,10 +166,11 @@ export async function maskMessageKey(
   privateEvents: PrivateEvents = new PrivateEvents(core),
 ): Promise<string | null> {
   if (message.key === null || !await privateEvents.includesMessage(message)) return message.key;
-  const content = await readContent?.();
+  // A `decode` may drop or change a private value, and nothing else can read the body that holds it.
+  const content = await privateEvents.hasDecoder(message) ? undefined : await readContent?.();
   const mask = content
     ? maskOfMessage(core, { ...message, ...content }, await privateEvents.hasUnknownFields(message))
-    : () => REDACTED;
+    : HIDE_ALL;
   return maskField(mask, message.key, "key", messageReference(message));
 }
 
@@ -197,8 +200,6 @@ function maskOfPrivateEvent(registry: Registry, event: EventRecord): Mask {
 }
 
 function maskOfMessage(core: AppSetup, message: KeptMessage, hasUnknownFields: boolean): Mask {
-  // A `decode` may drop or change a private value, and nothing else can read the body that holds it.
-  if (core.consumers.get(message.consumer)?.decodeStored) return HIDE_ALL;
   return maskOfPayload(decodedPayloadOf(core, message)?.payload, messagePayload(core, message, hasUnknownFields));
 }
 

@@ -55,6 +55,15 @@ export class PrivateEvents {
     );
   }
 
+  /** Whether a message's consumer has its own `decode`. One that is not listed here may, if any of the topic's has. */
+  async hasDecoder({ consumer, topic }: Message): Promise<boolean> {
+    const listed = this.#core.consumers.get(consumer);
+    if (listed?.events.has(topic)) return listed.decodeStored !== undefined;
+    return privateEventsIn(await this.#declarations()).some((event) =>
+      event.hasDecoder && event.topics.includes(topic)
+    );
+  }
+
   /** Whether a receiver may get an event with private fields. One that is not listed here may get any event. */
   async mayReach(receiverKey: string | undefined): Promise<boolean> {
     const { events, receivers } = this.#core.registry;

@@ -184,15 +184,30 @@ export function owedMessageTests(backend: Backend): void {
 
     it("hides a key whose private value the consumer's decode may have dropped or changed", async () => {
       await using shop = await openShop(backend, []);
-      const Paid = event<{ card?: string | null }>("order.paid", { private: ["card"] });
+      const Paid = event<{ user?: string | null }>("order.paid", { private: ["user"] });
+      await using publisher = testOutbox({ storage: shop.outbox.storage, receivers: [], events: [Paid] });
       const handlers = { [Paid.name]: handle(Paid, () => Promise.reject(DOWN)) };
-      const body = new TextEncoder().encode(JSON.stringify({ Message: JSON.stringify({ card: "secret" }) }));
-      const payloads = { drops: {}, blanks: { card: null }, shortens: { card: "****et" } };
+      const user = crypto.randomUUID();
+      const body = new TextEncoder().encode(JSON.stringify({ payload: { Message: JSON.stringify({ user }) } }));
+      const payloads = { keeps: { user }, drops: {}, blanks: { user: null }, shortens: { user: user.slice(-4) } };
       for (const [id, payload] of Object.entries(payloads)) {
         const one = consumer(id, { outbox: shop.outbox, handlers, decode: () => ({ payload }) });
-        await receiveMessage(one, { topic: Paid.name, id, key: "user-secret", headers: {}, body });
-        assert.match((await showMessage(shop.outbox, id))[0]!.key!, /^\[private]#key:/, id);
+        await receiveMessage(one, { topic: Paid.name, id, key: user, headers: {}, body });
+        for (const outbox of [shop.outbox, publisher]) {
+          assert.match((await showMessage(outbox, id))[0]!.key!, /^\[private]#key:/, id);
+        }
       }
+    });
+
+    it("hides a key that is a UUID if the body cannot be read", async () => {
+      await using shop = await openShop(backend, []);
+      const Paid = event<{ user: string }>("order.paid", { private: ["user"] });
+      const one = consumer("billing", { outbox: shop.outbox, handlers: { [Paid.name]: handle(Paid, () => {}) } });
+      const user = crypto.randomUUID();
+      const body = new TextEncoder().encode(`user=${user}`);
+      await receiveMessage(one, { topic: Paid.name, id: "m1", key: user, headers: {}, body });
+      const { messages } = await listMessages(shop.outbox, { statuses: ["dead"] });
+      assert.deepEqual(messages.map(({ key }) => key?.split("#key:")[0]), ["[private]"]);
     });
 
     it("shows a payload again after a named application has changed its event's private fields", async () => {
