@@ -54,7 +54,7 @@ export const realTimers: RealTimers = {
   nextTurn: scheduler.yield.bind(scheduler),
   // A timeout would let the runtime poll too, but never ends if fake timers were installed before this module loaded.
   async nextPoll(): Promise<void> {
-    // The first turn holds the work that was already under way, which says nothing about the later ones.
+    // Work already under way fills the first turn, so that turn does not count towards the limit.
     await realTimers.nextTurn();
     const until = realTimers.now() + MAX_POLL_WAIT_MS;
     for (let turn = 0; turn < TURNS_PER_POLL && realTimers.now() < until; turn++) await realTimers.nextTurn();

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { it } from "node:test";
+import { realTimers } from "../../../src/util/clock.ts";
 import { yieldIfDue } from "../../../src/util/event_loop.ts";
 import { turn } from "../../support/wait_for.ts";
 import { followSource, moveClock } from "../../support/monotonic_clock.ts";
@@ -30,6 +31,21 @@ it("busy work that yields lets a socket's data in within a few batches", async (
   client.destroy();
   accepted.destroy();
   assert.deepEqual(batchesUntilArrival.filter((batches) => batches > 10), []);
+});
+
+it("a poll is not cut short by slow work that was already under way", async () => {
+  using _stoppedClock = followSource(() => 0);
+  let turns = 0;
+  let isDone = false;
+  const counting = (async () => {
+    for (; !isDone; turns++) await turn();
+  })();
+  const polling = realTimers.nextPoll();
+  moveClock(15);
+  await polling;
+  isDone = true;
+  await counting;
+  assert.ok(turns > 61, `${turns} turns ran`);
 });
 
 it("busy work that yields does not wait for many slices of the application's own work", async () => {
