@@ -140,7 +140,7 @@ async function stateFindings(core: Core, { now, signal, wasLocked }: CheckRun): 
     ...faultFindings("S004", await storage.laggingSequences(needsOf(core))),
     ...databaseFindings(inspection, { receivesNotifications, ...now === undefined ? { startedAt, finishedAt } : {} }),
     ...receiverFindings(inspection, declarations, core),
-    ...await unroutedFindings(storage, inspection, declarations),
+    ...await unroutedFindings(storage, inspection, declarations, core.identity.app),
     ...sharedReceiverFindings(declarations, core, inspection),
     ...await backlogFindings(core, now),
     // These can wait for the next check, so a lock on their tables must not hold up this one.

@@ -1,4 +1,5 @@
 import { type DeclarationRecord, listedEventNames, type Profile } from "../../storage/contract/applications.ts";
+import { howToForget } from "../../announcing/declarations.ts";
 import type { Inspection } from "./queries.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
@@ -12,13 +13,15 @@ export async function unroutedFindings(
   storage: Backend,
   { owed, now }: Inspection,
   declarations: readonly DeclarationRecord[],
+  ownApp: string,
 ): Promise<Finding[]> {
   const waiting = owed.filter(({ receiverKey }) => receiverKey === ROUTER_KEY);
   if (waiting.length === 0) return [];
   const workers = declarations.filter(({ kind }) => kind === "delivers")
     .map(({ definition }): Profile => JSON.parse(definition))
     .filter(({ isPlainProducer }) => !isPlainProducer);
-  const listed = listedEventNames(declarations);
+  const listings = [...Map.groupBy(declarations, ({ app }) => app)]
+    .map(([app, records]) => ({ app, eventNames: listedEventNames(records) }));
   const { targets } = await storage.targets.sweep(ROUTER, "", MAX_NAMES, now);
   return targets.flatMap(({ target: name, availableAt }): Finding[] => {
     const waitedMs = Number((now - availableAt) / 1000n);
@@ -27,20 +30,27 @@ export async function unroutedFindings(
     const what = `${countOf(count, "event")} named "${name}" ${count === 1 ? "has" : "have"} waited up to ` +
       `${formatDuration(waitedMs)} to be routed`;
     const isDeclared = workers.some(({ events }) => events.includes(name));
-    // A relay that only declares the event leaves it to the application that has listed a receiver.
-    const isRoutable = listed.has(name)
-      ? workers.some(({ receivers }) => receivers.some(({ events }) => events.includes(name)))
-      : isDeclared;
+    // A relay that only declares the event leaves it to an application that has listed a receiver.
+    const hasReceiver = workers.some(({ receivers }) => receivers.some(({ events }) => events.includes(name)));
+    const awaitedApp = hasReceiver ? undefined : listings.find(({ eventNames }) => eventNames.has(name))?.app;
     return [{
       id: "W017",
       level: "warning",
       what: isDeclared ? what : `${what}, and no relay declares it`,
-      hint: isRoutable
-        ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
-        : "Run a relay that lists its receivers. If the event has none, add it to the relay's events" +
-          (listed.has(name)
-            ? ", in the application that listed one for it. Until then these are not pruned"
-            : ". Otherwise these are kept until their retention ends"),
+      hint: awaitedApp === undefined ? hintForRelay(isDeclared) : hintForListing(awaitedApp, ownApp),
     }];
   });
+}
+
+function hintForRelay(isDeclared: boolean): string {
+  return isDeclared
+    ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
+    : "Run a relay that lists its receivers. If the event has none, add it to the relay's events; otherwise these " +
+      "are kept until their retention ends";
+}
+
+function hintForListing(app: string, ownApp: string): string {
+  return `Application "${app}" has listed a receiver for the event, so these are not pruned. Run a relay with that ` +
+    "receiver. If it was removed, keep the event in that relay's events; these are then routed after orphanAfter, " +
+    `or a day if that is longer. ${howToForget(app, ownApp, `"${app}"`)}`;
 }

@@ -474,7 +474,10 @@ export const plainProducerCases: Cases = {
     await pruneEvents(oldWorker, { now: later({ hours: 24 * 8 }) });
     await deliverPending(given.outbox([onOrder("audit")], { ...shop, app: "audit", events: [Changed] }));
     const findings = await checkOutbox(oldWorker, { now: later({ minutes: 5 }) });
-    assert.match(findings.find(({ id }) => id === "W017")!.hint!, /the application that listed one .* not pruned/);
+    assert.match(
+      findings.find(({ id }) => id === "W017")!.hint!,
+      /^Application "shop" has listed a receiver .* not pruned/,
+    );
     await deliverPending(given.outbox(receivers, shop));
     assert.deepEqual(ran, [1]);
   },
