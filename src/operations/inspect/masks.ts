@@ -37,8 +37,8 @@ const HIDE_ALL: Mask = () => REDACTED;
 /** Masks a value, and adds a reference to its row if that hid anything. */
 export function maskField<Text extends string | null>(mask: Mask, text: Text, field: MaskedField, rowId: string): Text {
   if (!text || text === ERASED_TEXT) return text;
-  // By default, a correlation id is an event's id. Any other UUID may be a private one, such as a user's.
-  if (mask === HIDE_ALL && field === "correlationId" && isEventId(text)) return text;
+  // By default, a correlation id is an event's id, which is a UUID of version 7. Others may be private, such as a user's.
+  if (mask === HIDE_ALL && field === "correlationId" && isEventId(text) && text[14] === "7") return text;
   const masked = mask(text);
   // A value that only looks masked must not be taken for the one that it seems to refer to.
   return masked === text && !referenceIn(text) ? text : withReference(masked, field, rowId) as Text;

@@ -55,10 +55,11 @@ export class PrivateEvents {
     );
   }
 
-  /** Whether a message's consumer has its own `decode`. One that is not listed here may, if any of the topic's has. */
+  /** Whether a message's consumer has its own `decode`. If it is not listed here, any consumer of the topic counts. */
   async hasDecoder({ consumer, topic }: Message): Promise<boolean> {
     const listed = this.#core.consumers.get(consumer);
-    if (listed?.events.has(topic)) return listed.decodeStored !== undefined;
+    if (listed?.decodeStored) return true;
+    if (listed?.events.has(topic)) return false;
     return privateEventsIn(await this.#declarations()).some((event) =>
       event.hasDecoder && event.topics.includes(topic)
     );

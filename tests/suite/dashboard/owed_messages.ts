@@ -199,6 +199,18 @@ export function owedMessageTests(backend: Backend): void {
       }
     });
 
+    it("hides the key of a message whose handler a consumer with a decode has removed", async () => {
+      await using shop = await openShop(backend, []);
+      const decode = () => ({ payload: {} });
+      const handlers = { [Placed.name]: handle(event("order.copied"), () => Promise.reject(DOWN)) };
+      const earlier = consumer("crm", { outbox: shop.outbox, handlers, decode });
+      const body = new TextEncoder().encode(JSON.stringify({ payload: { card: "secret" } }));
+      await receiveMessage(earlier, { topic: Placed.name, id: "m1", key: "user-secret", headers: {}, body });
+      await using outbox = testOutbox({ storage: shop.outbox.storage, receivers: [], events: [Placed] });
+      consumer("crm", { outbox, handlers: { other: handle(event("other"), () => {}) }, decode });
+      assert.match((await showMessage(outbox, "m1"))[0]!.key!, /^\[private]#key:/);
+    });
+
     it("hides a key that is a UUID if the body cannot be read", async () => {
       await using shop = await openShop(backend, []);
       const Paid = event<{ user: string }>("order.paid", { private: ["user"] });
