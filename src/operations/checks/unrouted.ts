@@ -1,5 +1,6 @@
 import { type DeclarationRecord, listedEventNames, type Profile } from "../../storage/contract/applications.ts";
 import { howToForget } from "../../announcing/declarations.ts";
+import { DEFAULT_APP } from "../../core.ts";
 import type { Inspection } from "./queries.ts";
 import { ROUTER, ROUTER_KEY } from "../../storage/contract/routing.ts";
 import { countOf, type Finding, formatDuration, OVERDUE_MS } from "./finding.ts";
@@ -45,12 +46,14 @@ export async function unroutedFindings(
 function hintForRelay(isDeclared: boolean): string {
   return isDeclared
     ? `Run an up-to-date relay that lists its receivers. If one runs, look for failures of "${ROUTER_KEY}"`
-    : "Run a relay that lists its receivers. If the event has none, add it to the relay's events; otherwise these " +
+    : "Run a relay that lists its receivers. If the event has none, add it to the relay's events. Until then, these " +
       "are kept until their retention ends";
 }
 
 function hintForListing(app: string, ownApp: string): string {
-  return `Application "${app}" has listed a receiver for the event, so these are not pruned. Run a relay with that ` +
-    "receiver. If it was removed, keep the event in that relay's events; these are then routed after orphanAfter, " +
-    `or a day if that is longer. ${howToForget(app, ownApp, `"${app}"`)}`;
+  const isInUse = app === ownApp && app !== DEFAULT_APP;
+  return `Application "${app}" has listed a receiver for the event, so these are not pruned. ` +
+    "Run a relay that lists the receiver. If you removed it, add the event to the events of that application's " +
+    "relay, which routes these to no receiver after orphanAfter, or within a day if the receiver has other events" +
+    (isInUse ? "" : `. ${howToForget(app, ownApp, `"${app}"`)}`);
 }
